@@ -7,14 +7,16 @@
  */
 import { execFile } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import { gzipSync } from "node:zlib";
+import { EntryKind, entryHeaderBytes, hasDifferences } from "../../src/core/storage/log/mod.ts";
 import { adminToken, clusterKey } from "../../test/support/cluster-key.ts";
 import { MemberProcess } from "../../test/support/cluster-process.ts";
+import { markedIndex } from "../../test/support/commit-mark.ts";
 
 /** The members of a cluster find each other only on the ports that they had. Outgoing connections get even ones. */
 const clusterPorts = [
@@ -67,11 +69,18 @@ async function createDatabases(node: MemberProcess): Promise<void> {
   await post(node, "/db/execute?db=dropped", ["CREATE TABLE secret AS SELECT 'a dropped ' || 'secret' AS text"]);
 }
 
-/** Only the log has these changes. The copies go on reading pages of the dropped template. */
+/** Only the log has these changes. */
 async function changeDatabases(node: MemberProcess): Promise<void> {
   await post(node, "/databases/second-copy?from=acme", {});
   await post(node, "/db/execute?db=second-copy", ["DELETE FROM orders WHERE id > 7"]);
   await post(node, "/db/execute?db=acme", ["INSERT INTO orders(item) VALUES('milk')"]);
+}
+
+/**
+ * The copies go on reading pages of the dropped template. This must be a node's last step, because the erasure that soon follows a drop
+ * empties the log.
+ */
+async function dropDatabases(node: MemberProcess): Promise<void> {
   for (const name of ["template", "dropped"]) await post(node, `/databases/${name}`, {}, "DELETE");
 }
 
@@ -159,11 +168,40 @@ async function hold(node: MemberProcess, held: Held, name: string): Promise<void
   }
 }
 
+/** One row for each page, so that a small change of all rows is split into several entries. */
+const createSheets = `CREATE TABLE sheet AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1500)
+  SELECT 'blank sheet' AS state, zeroblob(3000) AS data FROM n`;
+const changeSheets = "UPDATE sheet SET state = 'inked sheet'";
+
+/** Throws unless `changeSheets` is only in the log, and the log has a split transaction with differences (body version 4). */
+function requireSplitDifferences({ id, dir }: MemberProcess): void {
+  if (readFileSync(join(dir, "db.sqlite")).includes("inked sheet"))
+    throw new Error(`expected the changed sheets only in the log of ${id}, found them in its checkpoint`);
+  // An entry's header begins with its magic number, version and kind.
+  const partStart = Buffer.from([...Buffer.from("QQEN"), 1, 0, EntryKind.part, 0]);
+  for (const name of readdirSync(join(dir, "log")).filter((file) => file.endsWith(".log"))) {
+    const segment = readFileSync(join(dir, "log", name));
+    for (let at = segment.indexOf(partStart); at >= 0; at = segment.indexOf(partStart, at + 1))
+      if (hasDifferences(segment.subarray(at + entryHeaderBytes))) return;
+  }
+  throw new Error(`expected a split transaction with differences in the log of ${id}, found none`);
+}
+
+/** Waits until the commit marks of `nodes` cover all that the leader has committed. */
+async function awaitCommitMarks(
+  leader: MemberProcess,
+  nodes: readonly MemberProcess[],
+  headers: Headers = {},
+): Promise<void> {
+  const { store } = JSON.parse(await (await fetch(`${leader.url}/status`, { headers })).text());
+  for (const { dir } of nodes) while ((await markedIndex(dir)) < store.raft.commit_index) await setTimeout(100);
+}
+
 /** Writes a checkpoint and then more entries, which the log keeps as differences of pages. */
 async function fill(node: MemberProcess): Promise<Held> {
   const held: Held = { writes: [], leases: [] };
   await post(node, "/db/execute?transaction", schema);
-  await post(node, "/db/execute", [insertItems]);
+  await post(node, "/db/execute", [insertItems, createSheets]);
   await createDatabases(node);
   await addPlaces(node, 1, placeSchema);
   await addMigratedTenant(node, "migrated-in-the-checkpoint");
@@ -174,29 +212,34 @@ async function fill(node: MemberProcess): Promise<Held> {
   await addMigratedTenant(node, "migrated-in-the-log");
   await hold(node, held, "in-the-log");
   for (const query of ["", "?db=acme"]) await requireReceipts(node, query, 6);
+  await post(node, "/db/execute", [changeSheets]);
   for (let count = 0; count < 20; count++) await post(node, "/db/execute", [insertItem]);
   return held;
 }
 
-/** Creates tokens before and after a checkpoint, and withdraws one. Returns their secrets. */
+const adminHeaders = { authorization: `Bearer ${adminToken}` };
+
+/** Creates tokens with and without table rules before and after a checkpoint, and withdraws one. Returns their secrets. */
 async function createTokens(node: MemberProcess): Promise<Record<string, string>> {
-  const admin = (path: string, body: unknown, method = "POST") =>
-    post(node, path, body, method, { authorization: `Bearer ${adminToken}` });
+  const admin = (path: string, body: unknown, method = "POST") => post(node, path, body, method, adminHeaders);
   const create = async (name: string, terms: object): Promise<string> =>
     JSON.parse(await admin(`/tokens/${name}`, terms)).secret;
   await admin("/databases/acme", {});
-  await admin("/db/execute?db=acme", ["CREATE TABLE orders AS SELECT 'tea' AS item"]);
+  await admin("/db/execute?db=acme", ["CREATE TABLE orders AS SELECT 'tea' AS item", "CREATE TABLE readings(celsius)"]);
   const reader = await create("reader", { perms: ["query"] });
   const withdrawn = await create("withdrawn", { perms: ["all"] });
+  const analyst = await create("analyst", { perms: ["query"], tables: { "*": ["read"], orders: [] } });
   await admin("/snapshot", []);
+  const sensor = await create("sensor", { perms: ["execute"], db: "acme", tables: { readings: ["insert"] } });
   const tenant = await create("tenant", { perms: ["query", "execute"], db: "acme" });
   await admin("/tokens/withdrawn", {}, "DELETE");
-  return { reader, tenant, withdrawn };
+  return { reader, tenant, withdrawn, analyst, sensor };
 }
 
 /** Returns the whole database as one text, except for writes without an answer. */
 const contentSql = `SELECT (SELECT count(*) || ' ' || sum(id) || ' ' || sum(price) || ' ' || group_concat(hex(data), '') FROM item)
-  || ' ' || (SELECT group_concat(item || at) FROM audit) || ' ' || (SELECT count(*) FROM note WHERE note MATCH 'fox')`;
+  || ' ' || (SELECT group_concat(item || at) FROM audit) || ' ' || (SELECT count(*) FROM note WHERE note MATCH 'fox')
+  || ' ' || (SELECT group_concat(state) FROM sheet)`;
 
 /** Returns the SHA-256 of that text. */
 async function contentOf(node: MemberProcess): Promise<string> {
@@ -248,6 +291,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     await stopped.start(rareCheckpoints);
     held[stopped.id] = await fill(stopped);
     content[stopped.id] = await contentOf(stopped);
+    await dropDatabases(stopped);
     const databases = await databasesOf(stopped);
     await stopped.stop();
 
@@ -255,12 +299,18 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     await killed.start(rareCheckpoints);
     held[killed.id] = await fill(killed);
     content[killed.id] = await contentOf(killed);
+    await dropDatabases(killed);
     await killBusy(killed);
 
     const secured = await create("secured");
     writeFileSync(join(tempDir, "cluster.key"), clusterKey);
-    await secured.start(["-cluster-key", join(tempDir, "cluster.key")]);
+    const keyFlags = ["-cluster-key", join(tempDir, "cluster.key")];
+    await secured.start(keyFlags);
+    const device = await create("device", clusterPorts[1]);
+    await device.start([...keyFlags, "-raft-non-voter", "-raft-outbound-only", "-join", secured.raftAddress]);
     const tokens = await createTokens(secured);
+    await awaitCommitMarks(secured, [device], adminHeaders);
+    await device.kill();
     await secured.kill();
 
     const members = [await create("n1"), await create("n2", clusterPorts[1]), await create("n3", clusterPorts[2])];
@@ -272,17 +322,24 @@ async function main(target: string, checkout: string | undefined): Promise<void>
       await setTimeout(100);
     held.cluster = await fill(first);
     content.cluster = await contentOf(first);
+    await awaitCommitMarks(first, members);
+    await dropDatabases(first);
     // One follower stops before the leader is killed, one after it.
     await others[0]?.stop();
     await post(first, "/db/query?level=strong", ["SELECT 1"]);
     await first.kill();
     await others[1]?.stop();
+    const erased = nodes.find(({ dir }) => existsSync(join(dir, "erased")));
+    if (erased !== undefined)
+      throw new Error(`${erased.id} erased its log before it stopped; try again on an idle machine`);
+    requireSplitDifferences(first);
 
     rmSync(target, { recursive: true, force: true });
     for (const node of nodes) save(node.dir, join(target, node.id));
+    const features = { hasPlaces: true, hasCommitMarks: true, hasMigrationRecord: true, hasDevice: true };
     writeFileSync(
       join(target, "content.json"),
-      `${JSON.stringify({ contentSql, content, databases, held, tokens, hasPlaces: true, migrations }, null, 2)}\n`,
+      `${JSON.stringify({ contentSql, content, databases, held, tokens, ...features, migrations }, null, 2)}\n`,
     );
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));

@@ -6,9 +6,10 @@ import { expect, test } from "vitest";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, type RuntimeName } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { savedDirs, unpack } from "../upgrade/saved-directories.ts";
+import { releaseCommits } from "../upgrade/releases.ts";
+import { unpack } from "../upgrade/saved-directories.ts";
 
-const [release = ""] = readdirSync(savedDirs);
+const release = releaseCommits["0.1.0"];
 
 function run(runtime: Exclude<RuntimeName, "compiled">, ...line: string[]) {
   const [program = "", ...args] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);

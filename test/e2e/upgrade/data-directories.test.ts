@@ -1,14 +1,14 @@
 /** Data directories that earlier releases wrote open in this one with all their data. `scripts/check/save-data-dirs.ts` made them. */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { ask, eventually, execute, numberOf, query, write } from "../../support/cluster-fixture.ts";
-import { clusterKey } from "../../support/cluster-key.ts";
 import { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
+import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { releaseCommits } from "./releases.ts";
@@ -25,9 +25,20 @@ const Content = z.object({
   content: texts,
   databases: Databases.optional(),
   held: z.record(z.string(), Held).optional(),
-  tokens: z.object({ reader: z.string(), tenant: z.string(), withdrawn: z.string() }).optional(),
+  tokens: z
+    .object({
+      reader: z.string(),
+      tenant: z.string(),
+      withdrawn: z.string(),
+      analyst: z.string().optional(),
+      sensor: z.string().optional(),
+    })
+    .optional(),
   migrations: texts.optional(),
   hasPlaces: z.boolean().optional(),
+  hasCommitMarks: z.boolean().optional(),
+  hasMigrationRecord: z.boolean().optional(),
+  hasDevice: z.boolean().optional(),
 });
 
 const contentOf = (release: string): z.infer<typeof Content> =>
@@ -85,6 +96,15 @@ async function expectPlaces(node: MemberProcess, database: string): Promise<void
   expect((await query(node, "PRAGMA integrity_check", database)).text).toContain(`[["ok"]]`);
 }
 
+/** Expects that the saved record reveals a step that was merged into the middle. The steps have no names, so only their hashes can tell. */
+async function expectMigrationRecord({ url }: MemberProcess, steps: readonly string[]): Promise<void> {
+  const db = await open({ url });
+  onTestFinished(() => db.close());
+  const merged = steps.toSpliced(1, 0, "CREATE TABLE merged(n)");
+  for (const name of ["migrated-in-the-checkpoint", "migrated-in-the-log"])
+    await expect(db.database(name).migrate(merged)).rejects.toThrow(/out.?of.?order/i);
+}
+
 /** Expects that the tenants which a release has migrated get only a new step. */
 async function expectMigrated({ url }: MemberProcess, steps: readonly string[]): Promise<void> {
   const db = await open({ url });
@@ -122,14 +142,20 @@ async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeo
   }
 }
 
-/** Expects the saved content, an intact database, and that it takes new writes. */
-async function expectWhole(node: MemberProcess, release: string, name: string): Promise<void> {
-  const { contentSql, content, databases, held, hasPlaces, migrations } = contentOf(release);
-  const { text } = await query(node, contentSql, "?level=strong");
+async function expectContent(node: MemberProcess, release: string, name: string, level: string): Promise<void> {
+  const { contentSql, content } = contentOf(release);
+  const { text } = await query(node, contentSql, `?level=${level}`);
   const found = JSON.parse(text).results[0].values?.[0]?.[0] ?? text;
   expect(createHash("sha256").update(found).digest("hex"), found.slice(0, 200)).toBe(content[name]);
+}
+
+/** Expects the saved content, an intact database, and that it takes new writes. */
+async function expectWhole(node: MemberProcess, release: string, name: string): Promise<void> {
+  const { databases, held, hasPlaces, migrations, hasMigrationRecord } = contentOf(release);
+  await expectContent(node, release, name, "strong");
   expect((await query(node, "PRAGMA integrity_check")).text).toContain(`[["ok"]]`);
   if (databases !== undefined) await expectDatabases(node, databases);
+  if (hasMigrationRecord) await expectMigrationRecord(node, Object.values(texts.parse(migrations)));
   if (migrations !== undefined) await expectMigrated(node, Object.values(migrations));
   if (hasPlaces) for (const database of ["", "?db=acme"]) await expectPlaces(node, database);
   if (held !== undefined) await expectHeld(node, Held.parse(held[name]));
@@ -159,14 +185,13 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     },
   );
 
-  const { tokens } = contentOf(release);
+  const { tokens, hasCommitMarks, hasDevice } = contentOf(release);
   if (tokens !== undefined) {
     test("access tokens in a data directory from an earlier release keep their permissions", async () => {
       const tempDir = workspace();
       unpack(release, "secured", tempDir);
-      writeFileSync(join(tempDir, "cluster.key"), clusterKey);
-      const node = await member("secured", "node", tempDir);
-      await node.start(["-cluster-key", join(tempDir, "cluster.key")]);
+      const node = await member("secured", "node", tempDir, hasDevice ? 19_411 : undefined);
+      await node.start(clusterKeyFlags());
       const send = (secret: string, path: string, sql: string) =>
         ask(node, path, {
           method: "POST",
@@ -178,6 +203,41 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
       expect((await send(tokens.reader, "/db/query?db=acme", select)).text).toContain('[["tea"],["milk"]]');
       expect((await send(tokens.reader, "/db/execute?db=acme", insert)).status).toBe(401);
       expect((await send(tokens.withdrawn, "/db/query?db=acme", select)).status).toBe(401);
+      const { analyst, sensor } = tokens;
+      if (analyst === undefined || sensor === undefined) return;
+      expect((await send(sensor, "/db/execute", "INSERT INTO readings VALUES(21)")).text).toContain(
+        '"rows_affected":1',
+      );
+      expect((await send(analyst, "/db/query?db=acme", "SELECT * FROM readings")).text).toContain("[[21]]");
+      expect((await send(sensor, "/db/execute", insert)).text).toContain("may not");
+      expect((await send(analyst, "/db/query?db=acme", select)).text).toContain("may not");
+    });
+  }
+
+  if (hasDevice) {
+    test("an outbound-only replica from an earlier release follows its leader without joining again", async () => {
+      const tempDir = workspace();
+      for (const id of ["secured", "device"]) unpack(release, id, tempDir);
+      const hub = await member("secured", "node", tempDir, 19_411);
+      const device = await member("device", "node", tempDir);
+      await hub.start(clusterKeyFlags());
+      await device.start([...clusterKeyFlags(), "-raft-non-voter", "-raft-outbound-only"]);
+      await asAdmin(hub, "/db/execute?db=acme", ["INSERT INTO orders VALUES('milk')"]);
+      await eventually(async () => {
+        const { results } = await asAdmin(device, "/db/query?db=acme&level=none", ["SELECT item FROM orders"]);
+        expect(results).toMatchObject([{ values: [["tea"], ["milk"]] }]);
+      });
+    });
+  }
+
+  if (hasCommitMarks) {
+    // Only the leader's log has the differences of a split transaction, and no other node can supply those pages here.
+    test("a killed leader from an earlier release serves all its data without a quorum", async () => {
+      const tempDir = workspace();
+      unpack(release, "n1", tempDir);
+      const node = await member("n1", "node", tempDir, 19_411);
+      await node.launch();
+      await eventually(() => expectContent(node, release, "cluster", "none"));
     });
   }
 
