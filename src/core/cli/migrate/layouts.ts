@@ -3,6 +3,7 @@ import { messageOf } from "../../base/mod.ts";
 import { FileError, type Files, readText } from "../../ports/mod.ts";
 import { allConventions, conventions } from "./conventions.ts";
 import { flywayKey, isFlyway, isSqlFile, sortedByNumbers, undoFiles } from "./file-names.ts";
+import { onlyAdds } from "./undoing.ts";
 
 export type Reader = Pick<Files, "exists" | "list" | "open">;
 
@@ -77,9 +78,17 @@ function nestedLayout(files: Reader, dir: string, strays: readonly string[]): La
   return { names: ordered.map((name) => `${name}/${file}`), skipReason: `the steps are the files NAME/${file}` };
 }
 
+/** Returns whether a file like `1_thumbs_down.sql` is a step despite `1_thumbs_up.sql`. Neither undoes the other if both only add. */
+function isSiblingStep(files: Reader, dir: string, name: string, scripts: readonly string[]): boolean {
+  const adds = (script: string): boolean => onlyAdds(readText(files, `${dir}/${script}`) ?? "");
+  const isMarkedByTool = undoFiles([name]).has(name);
+  if (isMarkedByTool || !adds(name)) return false;
+  return scripts.filter((other) => undoFiles([name, other]).has(name)).every(adds);
+}
+
 function flatLayout(files: Reader, dir: string, all: readonly string[]): Layout {
   const scripts = all.filter(isSqlFile);
-  const undoing = undoFiles(scripts);
+  const undoing = new Set([...undoFiles(scripts)].filter((name) => !isSiblingStep(files, dir, name, scripts)));
   const isProgram = (name: string): boolean =>
     allConventions.some(
       ({ program }) =>

@@ -118,6 +118,10 @@ test.each([
 
 test.each([
   ["CREATE TABLE a(x)", "DROP TABLE a"],
+  ["UPDATE a SET x = 1;", "ALTER TABLE a DROP x"],
+  ["UPDATE a SET x = 1;", "DELETE FROM a WHERE x = 1"],
+  ["CREATE INDEX i ON a(x);", "DROP TABLE a"],
+  ["ALTER TABLE a DROP x;", "DROP TABLE a"],
   ["ALTER TABLE a ADD x;", "PRAGMA foreign_keys=OFF; ALTER TABLE a DROP x"],
 ])("without an up marker, what undoes %j is left out with a warning", (up, down) => {
   const { sql, refusal, warnings } = upSection(`${up}\n-- Down\n${down}`);

@@ -93,6 +93,18 @@ test("a file that is named like the undoing of another is refused only if its SQ
   expect(warnings).toEqual([expect.stringContaining("1_undo.sql: this file runs as a step")]);
 });
 
+test.each([
+  ["1_thumbs_down.sql", "CREATE TABLE up(x)", "CREATE TABLE down(x)", true],
+  ["1_thumbs_down.sql", "ALTER TABLE a ADD up", "ALTER TABLE a ADD down; INSERT INTO b VALUES('down')", true],
+  ["1_thumbs_down.sql", "CREATE TABLE up(x)", "CREATE TABLE down(x); DROP TABLE other", false],
+  ["1_thumbs_down.sql", "DROP TABLE a", "CREATE TABLE a(x)", false],
+  ["1_thumbs_down.sql", "CREATE TABLE up(x)", "-- Nothing to undo.", false],
+  ["1_thumbs.down.sql", "CREATE TABLE up(x)", "CREATE TABLE down(x)", false],
+])("whether %s is a step, beside %j and with %j: %s", (name, up, down, isStep) => {
+  const directory = read(`${name} 1_thumbs_up.sql`, { "1_thumbs_up.sql": up, [name]: down });
+  expect(namesOf(directory)).toBe(isStep ? `${name} 1_thumbs_up.sql` : "1_thumbs_up.sql");
+});
+
 test("a directory whose steps are unclear is refused", () => {
   expect(() => readDirectory(files, join(workspace(), "typo"))).toThrow("typo does not exist");
   expect(() => readDirectory(files, import.meta.filename)).toThrow("is a file");
