@@ -4,7 +4,8 @@
  * A restore gets the state that was uploaded last, so a cluster that takes a replica replaces its owner's data. Who may do so depends on where
  * the cluster's own data comes from. A *successor* was restored from the replica or has shipped to it, and takes over once the owner is gone.
  * Any other cluster needs permission, which is `-replicate-takeover` or a granted claim after a recovery, and then still waits for a minute
- * without uploads. A successor replaces its owner's newer data only to save writes of its own, and otherwise has to catch up first.
+ * without uploads, unless the replica is empty. A successor replaces its owner's newer data only to save writes of its own, and otherwise has
+ * to catch up first.
  *
  * Timeouts can mistake a slow owner for a dead one. That does not damage the replica, because a file is stored only if its name is still free,
  * and the new owner appends its state to the old one's, which remains a restore point.

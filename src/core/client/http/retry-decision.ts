@@ -34,7 +34,7 @@ export interface CallState {
 
 export function beginCall(kind: RequestKind, key: IdempotencyKey | null, ownKey: string | undefined): CallState {
   const call: CallState = { kind, key, ownKey, isUnseen: key !== null && ownKey === undefined };
-  // The application can only have an automatic key from an `OUTCOME_UNKNOWN`.
+  // A key with a sequence number is automatic, and the application can only have one from an `OUTCOME_UNKNOWN`.
   if (ownKey !== undefined && key?.[1] !== undefined) call.lost = "any node since its first attempt";
   return call;
 }

@@ -16,10 +16,11 @@ import { aheadUsMax } from "./receipt-cache.ts";
 
 /** The random part, then a ticket's history and index and 1 for a resumed call. The number after the line break is the try of a lease's grant. */
 const keyPattern = /^0:quolite-at-([\da-f]{16})(?:[\da-f]{16}([\da-f]{8})([\da-f]{14})([01])|[\da-f]*)(?:\n(\d+))?$/;
+/** A client that can renew tickets puts its mark after the key's first 24 hexadecimal digits. */
 const markOffset = "0:quolite-at-".length + 24;
 /** The random part of the key with which a client asks for a ticket. */
 const ticketRequest = "0".repeat(16);
-/** A ticket's number decides nothing, but it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
+/** Limits the number of a write with a ticket, because it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
 const ticketAheadUsMax = 7 * 86_400_000_000;
 /**
  * The least time in which a write can run in one history and reach another through a backup. The leader adds it to the age up to which it
@@ -39,7 +40,7 @@ export interface KeyTicket {
 export interface AutomaticKey {
   /** The key as the first call sent it, even if this call is resumed. */
   readonly text: string;
-  /** Combined with a database's scope, this names the key's receipt. */
+  /** Combined with a database's scope, this names the key's receipt. Each try of a lease's grant gets the next odd number. */
   readonly id: bigint;
   readonly seq: number;
   /** Null for a client of 0.3.0. */
