@@ -239,7 +239,7 @@ test("a generated SELECT gives the same answer by the same plan with parameters 
       statement.release();
       compared++;
     }),
-    { numRuns: 2_000 },
+    { numRuns: 3_000 },
   );
   expect(compared).toBeGreaterThan(400);
 });
