@@ -1,7 +1,7 @@
 /** The table "what features cost": a node that uses a feature beside one that doesn't. Each feature gets new nodes. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { execute, query } from "../../test/support/http-calls.ts";
+import { execute } from "../../test/support/http-calls.ts";
 import type { Contest, Contestant } from "./contest.ts";
 import { checkedRate, elapsedMs, leaderUrl, type Row, type Subject } from "./rows.ts";
 
@@ -22,21 +22,8 @@ export async function post(url: string, body = ""): Promise<string> {
   return text;
 }
 
-function load(path: string, sql: string, expected: string): Measure {
-  const request = { path, body: JSON.stringify([sql]), clients: 64 };
-  return (subject) => checkedRate(subject, request, expected);
-}
-
-const inserts = (parameters = ""): Measure => load(`/db/execute${parameters}`, insertEvent, `"rows_affected":1`);
-const reads = (parameters = ""): Measure =>
-  load(`/db/query${parameters}`, "SELECT * FROM events WHERE id = 1", `"values":[[1,`);
-
-const oneDatabase = "?db=named";
-
-async function createDatabase(url: string): Promise<void> {
-  await post(`${url}/databases/named`);
-  await execute(url, [createEvents, insertEvent], oneDatabase);
-}
+const insertLoad = { path: "/db/execute", body: JSON.stringify([insertEvent]), clients: 64 };
+const inserts: Measure = (subject) => checkedRate(subject, insertLoad, `"rows_affected":1`);
 
 function paired(name: string, measure: Measure, measurePlain: Measure): Row {
   return { name, unit: "/s", measure, measurePlain };
@@ -75,7 +62,7 @@ async function insertsWithStream(subject: Subject): Promise<number> {
     },
   });
   const ended = body.pipeTo(reader, { signal: stop.signal }).catch(() => undefined);
-  const rate = await Promise.race([inserts()(subject), ended]);
+  const rate = await Promise.race([inserts(subject), ended]);
   stop.abort();
   if (rate === undefined || !hasInserts) throw new Error("expected the stream to stay open and deliver the inserts");
   return rate;
@@ -83,7 +70,7 @@ async function insertsWithStream(subject: Subject): Promise<number> {
 
 const replicaIn = (tempDir: string): string => join(tempDir, "replica");
 /** Longer than `-replicate-interval`, so that each turn includes shipping a whole interval's commits. */
-const longInserts: Measure = (subject) => inserts()({ ...subject, turnSeconds: Math.max(2, subject.turnSeconds) });
+const longInserts: Measure = (subject) => inserts({ ...subject, turnSeconds: Math.max(2, subject.turnSeconds) });
 
 async function insertsWithReplica(subject: Subject): Promise<number> {
   const rate = await longInserts(subject);
@@ -115,46 +102,6 @@ function repeated(work: (url: string) => Promise<unknown>): Measure {
   };
 }
 
-const randomVector = (): string => JSON.stringify(Array.from({ length: 384 }, () => Math.random() - 0.5));
-
-/** Repeats a hundred vectors, because a search reads all rows whatever their values are. */
-function createVectors(url: string): Promise<void> {
-  return execute(url, [
-    "CREATE TABLE samples(vector BLOB)",
-    ...Array.from({ length: 100 }, () => `INSERT INTO samples VALUES(vec_f32('${randomVector()}'))`),
-    `CREATE TABLE vectors AS ${numbers(1000)} SELECT vector FROM n, samples`,
-  ]);
-}
-
-/** Measures one search. `sqlOf` gets a random vector as an SQL string. */
-function search(sqlOf: (vector: string) => string): Measure {
-  return async (subject) => {
-    const [url, sql] = [await leaderUrl(subject), sqlOf(`'${randomVector()}'`)];
-    return elapsedMs(() => query(url, sql));
-  };
-}
-
-const searchVectors = search(
-  (vector) => `SELECT rowid FROM vectors ORDER BY vec_distance_cosine(vector, vec_f32(${vector})) LIMIT 10`,
-);
-
-/** An index needs distinct vectors. Each is a window of 384 numbers into one of a hundred random sequences. */
-function createEmbeddings(url: string): Promise<void> {
-  const sequence = (): string =>
-    Buffer.from(Float32Array.from({ length: 1000 + 384 }, () => Math.random() - 0.5).buffer).toString("hex");
-  return execute(url, [
-    "CREATE TABLE sequences(bytes BLOB)",
-    ...Array.from({ length: 100 }, () => `INSERT INTO sequences VALUES(x'${sequence()}')`),
-    "CREATE TABLE embeddings(vector F32_BLOB(384))",
-    `INSERT INTO embeddings ${numbers(1000)} SELECT substr(bytes, 4 * i + 1, 4 * 384) FROM sequences, n`,
-  ]);
-}
-
-async function createIndexedEmbeddings(url: string): Promise<void> {
-  await createEmbeddings(url);
-  await execute(url, ["CREATE INDEX near ON embeddings(libsql_vector_idx(vector))"]);
-}
-
 async function importCsv(subject: Subject): Promise<number> {
   const url = await leaderUrl(subject);
   const line = (i: number): string =>
@@ -169,20 +116,11 @@ async function importCsv(subject: Subject): Promise<number> {
 }
 
 interface Feature extends Pick<Contestant, "flags" | "prepare"> {
-  /** Creates the baseline's data. */
-  readonly preparePlain?: (url: string) => Promise<void>;
   /** Either all of them have a baseline, or none has. */
   readonly rows: readonly Row[];
 }
 
 const features: readonly Feature[] = [
-  {
-    prepare: createDatabase,
-    rows: [
-      paired("inserts into a named database, against the default one", inserts(oneDatabase), inserts()),
-      paired("point reads in a named database, against the default one", reads(oneDatabase), reads()),
-    ],
-  },
   {
     prepare: createLargeDatabase,
     rows: [
@@ -192,7 +130,7 @@ const features: readonly Feature[] = [
       ),
     ],
   },
-  { rows: [paired("inserts with a change stream, against none", insertsWithStream, inserts())] },
+  { rows: [paired("inserts with a change stream, against none", insertsWithStream, inserts)] },
   {
     flags: (tempDir) => ["-replicate", `file://${replicaIn(tempDir)}`],
     rows: [paired("inserts with `-replicate` to a directory, against none", insertsWithReplica, longInserts)],
@@ -206,35 +144,16 @@ const features: readonly Feature[] = [
       ),
     ],
   },
-  {
-    flags: () => ["-extensions", "vector"],
-    prepare: createVectors,
-    rows: [{ name: "nearest 10 of 100,000 vectors without an index", unit: " ms", measure: searchVectors }],
-  },
-  {
-    prepare: createIndexedEmbeddings,
-    preparePlain: createEmbeddings,
-    rows: [
-      {
-        name: "nearest 10 of 100,000 vectors by an index, against a scan",
-        unit: " ms",
-        measure: search((vector) => `SELECT id FROM vector_top_k('near', vector32(${vector}), 10)`),
-        measurePlain: search(
-          (vector) => `SELECT rowid FROM embeddings ORDER BY vector_distance_cos(vector, vector32(${vector})) LIMIT 10`,
-        ),
-      },
-    ],
-  },
   { rows: [{ name: "rows of a CSV import", unit: "/s", measure: importCsv }] },
 ];
 
 export function featureContests(program: Contestant): readonly Contest[] {
-  return features.map(({ rows, preparePlain, ...setup }) => ({
+  return features.map(({ rows, ...setup }) => ({
     title: "what features cost",
     nodes: 1,
     contestants: [
       { ...program, ...setup },
-      ...(rows.some((row) => row.measurePlain) ? [{ ...program, name: "baseline", prepare: preparePlain }] : []),
+      ...(rows.some((row) => row.measurePlain) ? [{ ...program, name: "baseline" }] : []),
     ],
     rows,
     turnsMax: 3,
