@@ -6,7 +6,7 @@ import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
 import { post, postOf, startNode, workspace } from "../../support/node-fixture.ts";
 import { music, numbers, rowsOf } from "./database.ts";
-import { connectionLost, sharedBrowser } from "./tab.ts";
+import { connectionLost, sharedBrowser, telephone } from "./tab.ts";
 
 const html = "<img src=x onerror=alert(1)>";
 const endless = `${numbers(1e15)} SELECT count(*) FROM n`;
@@ -86,6 +86,8 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.button("This database").click();
     await tab.shows(".warnings", /n2 does not answer.*\nn2 does not answer/);
     expect(await tab.violations()).toEqual([]);
+    await tab.page.setViewportSize(telephone.viewport);
+    expect(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth")).toBe(0);
   });
 
   test("the console lists the largest tenants and tables, and explains SQL without its arguments", async () => {
