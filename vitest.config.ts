@@ -32,8 +32,11 @@ const common = {
   expect: { poll: { timeout: 60_000 } },
 };
 
-/** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
-const alone = ["test/e2e/node/{release,streaming}.long.test.ts", "test/e2e/cluster/catching-up.long.test.ts"];
+/** Slow tests that depend on durations, keep the disk busy, or write generated source that others run. */
+const alone = [
+  "test/e2e/node/{release,streaming}.long.test.ts",
+  "test/e2e/cluster/{catching-up,slow-voters}.long.test.ts",
+];
 
 const inProcessDirs = "test/{unit,integration,simulation,stress,repo}";
 
