@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { linkPackage } from "../../support/installed-package.ts";
 import { startNode, workspace } from "../../support/node-fixture.ts";
@@ -45,6 +45,11 @@ async function rustExample(): Promise<string> {
   });
   return join(dir, "pets/target/debug/pets");
 }
+
+// With an empty cache, this build alone can outlast a test's time limit.
+beforeAll(async () => {
+  if (isFullTier) await rustExample();
+}, 900_000);
 
 test("the README's program for the library runs", () => {
   const dir = workspace();
