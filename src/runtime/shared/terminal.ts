@@ -81,6 +81,15 @@ function historySearch(
 
 const warn = (text: string): void => void process.stderr.write(`warning: ${text}\n`);
 
+function isInputFile(): boolean {
+  try {
+    return fs.fstatSync(0).isFile();
+  } catch {
+    // Node for Windows can't inspect every kind of pipe, although it can read from it.
+    return false;
+  }
+}
+
 /** The port `Terminal` over `node:readline`. */
 export function openTerminal(options: TerminalOptions): Terminal {
   const { stdin: input, stdout: output, env } = process;
@@ -92,7 +101,7 @@ export function openTerminal(options: TerminalOptions): Terminal {
     output.columns && output.rows ? { columns: output.columns, rows: output.rows } : null;
   if (options.lines !== null) return givenLines([...options.lines], { isOutputTerminal, window: size });
   if (input.isTTY !== true)
-    return pipedLines(input, fs.fstatSync(0).isFile(), { isOutputTerminal, window: size }, options.withLineFeeds, warn);
+    return pipedLines(input, isInputFile(), { isOutputTerminal, window: size }, options.withLineFeeds, warn);
   const isInteractive = isOutputTerminal && term !== "" && term !== "dumb";
   const hasPast = isInteractive && historyFile !== null && fs.existsSync(historyFile);
   const past = hasPast ? fs.readFileSync(historyFile, "utf8") : "";
