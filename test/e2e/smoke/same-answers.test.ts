@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { idleCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { Rng } from "../../support/rng.ts";
 import { open } from "../../support/this-runtime.ts";
 import { firstSeed, isFullTier, runtimesFor } from "../../support/tier.ts";
@@ -187,7 +188,7 @@ async function expectSameAnswers(send: Fetch, subjectOf: (name: string | null) =
 test.each(runtimesFor("bun"))(
   "a leader and a follower with serving threads on %s answer as SQLite does",
   async (runtime) => {
-    const cluster = await idleCluster([runtime]);
+    const cluster = await idleCluster([runtime], longRaftTimeouts);
     await cluster.add(runtime, ["-http-threads", "2"]);
     await cluster.formUp();
     const to =
