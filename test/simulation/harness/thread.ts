@@ -84,9 +84,18 @@ export class Thread {
 
   /** Runs in the thread as soon after `timeMs` as it is free. Returns a function that cancels it before that. */
   at(timeMs: number, run: () => void): () => void {
-    return this.#sim.at(timeMs, () => {
-      if (!this.#isDead) this.#arrived(run);
+    let isCancelled = false;
+    // The event may already be waiting in the inbox when it is cancelled.
+    const runUnlessCancelled = (): void => {
+      if (!isCancelled) run();
+    };
+    const unschedule = this.#sim.at(timeMs, () => {
+      if (!this.#isDead) this.#arrived(runUnlessCancelled);
     });
+    return () => {
+      isCancelled = true;
+      unschedule();
+    };
   }
 
   #arrived(run: () => void): void {
