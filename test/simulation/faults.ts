@@ -1,3 +1,4 @@
+import { equalBytes } from "../../src/core/base/mod.ts";
 import type { Rng } from "../support/rng.ts";
 import type { SimulatedNode } from "./harness/simulated-node.ts";
 import type { Suspension } from "./harness/simulated-process.ts";
@@ -276,7 +277,7 @@ export class Faults {
 
   /**
    * Damages a byte of the log or of a slot file, but not in the log's last write. A single node can't tell damage there
-   * from an unfinished write. Slots have copies, so their damage is no excuse.
+   * from an unfinished write. Slots have copies, so their damage is no excuse, unless a torn first save has left no whole one.
    */
   #rot(): void {
     const { disk, dir, name } = this.#node;
@@ -295,9 +296,10 @@ export class Faults {
     const position = isLog ? rng.below(settled) : rng.below(4) * slotBytes + rng.below(usedBytes);
     const rotten = { path, position, bits: 1 << rng.below(8) };
     if (position >= disk.bytes(path).length) return;
+    const isExcused = isLog || hasTornFirstSave(disk.bytes(path));
     disk.flip(rotten.path, rotten.position, rotten.bits);
     this.#rotten = [{ ...rotten, byte: disk.bytes(path)[rotten.position] ?? 0 }];
-    if (isLog) this.excuse(rotReason);
+    if (isExcused) this.excuse(rotReason);
     this.#hit("bit rot");
     this.#sim.line(name, `bit rot at byte ${rotten.position} of ${path}`);
   }
@@ -358,4 +360,10 @@ export class Faults {
   #hit(name: string): void {
     this.#sim.coverage.hit(name);
   }
+}
+
+/** Returns whether the copies of a file's first slot differ while its second slot was never written. */
+function hasTornFirstSave(file: Uint8Array): boolean {
+  const block = (nth: number): Uint8Array => file.subarray(nth * slotBytes, (nth + 1) * slotBytes);
+  return block(1).every((byte) => byte === 0) && !equalBytes(block(0), block(2));
 }
