@@ -252,7 +252,13 @@ function readShort(token: string, table: Table): Outcome<readonly Given[]> {
 
 /** Before SQL, a command or another option, `-url` is `-u` with the user `rl`. */
 const isUrlOption = (word: string, next: string | undefined): boolean =>
-  word.startsWith("url=") || (word === "url" && next !== undefined && /^\w+:\/\/|^(?![-.])[^\s;]*$/.test(next));
+  word.startsWith("url=") || (word === "url" && next !== undefined && looksLikeAddress(next));
+
+/** A bare word may be a statement, such as VACUUM. An empty text is most likely an unset variable. */
+function looksLikeAddress(text: string): boolean {
+  if (text === "" || /^\w+:\/\//.test(text)) return true;
+  return /^[\w[][^\s;'"(*]*$/.test(text) && /[.:]/.test(text);
+}
 
 /** Returns the options that the value of `--url` stands for. */
 function readUrls(text: string | undefined): Outcome<readonly (readonly [OptionName, string])[]> {

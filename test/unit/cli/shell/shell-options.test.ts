@@ -72,11 +72,19 @@ test.each<[string[], Partial<ShellSettings>]>([
   [["-url=https://ada:p%40ss@db/api"], { hosts: ["db:443"], scheme: "https", user: "ada:p@ss", prefix: "/api/" }],
   [["--url", "[::1]:80,http://other:4006"], { hosts: ["[::1]:80", "other:4006"] }],
   [["-p", "4007", "-url=http://db:4005"], { hosts: ["db:4007"] }],
+  [["-url", "db:4005,[::1]:4006"], { hosts: ["db:4005", "[::1]:4006"] }],
+  [["-url", "db.example.com"], { hosts: ["db.example.com:80"] }],
   [["-url:secret"], { hosts: ["127.0.0.1:4001"], user: "rl:secret" }],
   [["-url"], { hosts: ["127.0.0.1:4001"], user: "rl" }],
 ])("quolite sql %j tells an address from the user rl", (args, settings) => {
   expect(readShellOptions([...args, "SELECT 1"], undefined, false)).toMatchObject({
     value: { settings, work: { lines: ["SELECT 1"] } },
+  });
+});
+
+test.each(["VACUUM", "VALUES(1.5)", "SELECT'a:1'", ".tables"])("quolite sql -url %s runs it as the user rl", (line) => {
+  expect(readShellOptions(["-url", line], undefined, false)).toMatchObject({
+    value: { settings: { user: "rl" }, work: { lines: [line] } },
   });
 });
 
