@@ -180,9 +180,10 @@ export class PeerNetwork {
     return { ...this.#counters, inbound, links, callClients };
   }
 
-  /** Returns the address of a node with a link to or from this one, or null. */
+  /** Returns the address of a node with a link or tunnel to or from this one, or null. */
   addressOf(id: NodeId): string | null {
-    return this.#links.addressOf(id) ?? null;
+    // A link through a tunnel never dials its own address, so it opens even if that address is outdated.
+    return this.#tunnels.dialledAddress(id) ?? this.#links.addressOf(id) ?? null;
   }
 
   /**

@@ -54,6 +54,11 @@ export class Tunnels {
     for (const { to } of this.#diallers.values()) if (to.address === address) this.toVoter(to.id)?.pingSoon();
   }
 
+  /** Returns the address at which this replica keeps a tunnel to a node, if it does. */
+  dialledAddress(id: NodeId): string | undefined {
+    return this.#diallers.get(id)?.to.address;
+  }
+
   /** Returns the tunnel that this replica has opened to a node, if any. */
   toVoter(id: NodeId): Tunnel | undefined {
     return [...this.#open].find(({ peer }) => peer.from.id === id);

@@ -34,6 +34,14 @@ test("Raft messages in both directions and the voter's calls share the one conne
   expect(harness.pairs.map(({ address }) => address)).toEqual([hub.address]);
 });
 
+test("a replica finds a voter at the address of its tunnel, although its configuration has an older one", async () => {
+  const { harness, hub, device } = await connected();
+  device.network.setMembers([{ id: hub.id, address: "former:4002" }, device]);
+  device.network.send(timeoutNow(device, hub), null);
+  await harness.run(100);
+  expect([hub.messages.length, device.network.addressOf(hub.id)]).toEqual([1, hub.address]);
+});
+
 test("an entry that exceeds a tunnel's buffer arrives intact, and a later call overtakes it", async () => {
   const { harness, hub, device } = await connected();
   void hub.network.call(device.address, "node-meta", {}, withTimeout);
