@@ -51,6 +51,23 @@ test("outbound-only replicas with one private address copy a secured database, f
   await expectRows(3);
 });
 
+test("an outbound-only replica fetches a snapshot from a leader that has moved while it was offline", async () => {
+  const cluster = await startCluster(["bun"]);
+  const hub = cluster.node(1);
+  const device = await cluster.add("bun");
+  await device.start(outboundTo(hub));
+  await device.stop();
+  await asAdmin(hub, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(6000000)"]);
+  await hub.stop();
+  hub.ports = { http: await freePort(), raft: await freePort() };
+  await hub.start();
+  const server = await device.launch(outboundTo(hub));
+  const read = () => asAdmin(device, "/db/query?level=none", ["SELECT count(*) FROM t"]);
+  await eventually(async () => expect((await read()).results[0].values).toEqual([[1]]));
+  expect(server.output).toContain("fetching snapshot of n1");
+  expect(server.output).not.toContain("lost node n1");
+});
+
 test("a replica that the leader can't reach names the cure, and gets its data with -raft-outbound-only", async () => {
   const cluster = await startCluster(["bun"]);
   const hub = cluster.node(1);
