@@ -1,4 +1,5 @@
-import { equalBytes } from "../../src/core/base/mod.ts";
+import { createHasher } from "../../src/core/base/mod.ts";
+import { decodeSlots, SlotKind } from "../../src/core/storage/log/mod.ts";
 import type { Rng } from "../support/rng.ts";
 import type { SimulatedNode } from "./harness/simulated-node.ts";
 import type { Suspension } from "./harness/simulated-process.ts";
@@ -10,6 +11,7 @@ import { type TargetedFaultStep, targetedFaults } from "./targeted-faults.ts";
 /** The reason for which a node may refuse its files. */
 export const rotReason = "of bit rot";
 
+const hasher = await createHasher();
 const slotBytes = 4096;
 /** Most slots hold no more bytes. */
 const slotUsedBytes = 200;
@@ -277,7 +279,7 @@ export class Faults {
 
   /**
    * Damages a byte of the log or of a slot file, but not in the log's last write. A single node can't tell damage there
-   * from an unfinished write. Slots have copies, so their damage is no excuse, unless a torn first save has left no whole one.
+   * from an unfinished write. Slots have copies, so their damage is no excuse, unless it hits the second slot after a torn first save.
    */
   #rot(): void {
     const { disk, dir, name } = this.#node;
@@ -296,7 +298,8 @@ export class Faults {
     const position = isLog ? rng.below(settled) : rng.below(4) * slotBytes + rng.below(usedBytes);
     const rotten = { path, position, bits: 1 << rng.below(8) };
     if (position >= disk.bytes(path).length) return;
-    const isExcused = isLog || hasTornFirstSave(disk.bytes(path));
+    const isInSecondSlot = Math.floor(position / slotBytes) % 2 === 1;
+    const isExcused = isLog || (isInSecondSlot && hasTornFirstSave(disk.bytes(path)));
     disk.flip(rotten.path, rotten.position, rotten.bits);
     this.#rotten = [{ ...rotten, byte: disk.bytes(path)[rotten.position] ?? 0 }];
     if (isExcused) this.excuse(rotReason);
@@ -362,8 +365,11 @@ export class Faults {
   }
 }
 
-/** Returns whether the copies of a file's first slot differ while its second slot was never written. */
+/** Returns whether a slot file was written, but holds no whole value. */
 function hasTornFirstSave(file: Uint8Array): boolean {
-  const block = (nth: number): Uint8Array => file.subarray(nth * slotBytes, (nth + 1) * slotBytes);
-  return block(1).every((byte) => byte === 0) && !equalBytes(block(0), block(2));
+  const hasValue = (kind: SlotKind): boolean => {
+    const found = decodeSlots(kind, file, hasher);
+    return found.ok && found.value !== null;
+  };
+  return file.some((byte) => byte !== 0) && !Object.values(SlotKind).some(hasValue);
 }
