@@ -257,7 +257,8 @@ const isUrlOption = (word: string, next: string | undefined): boolean =>
 /** A bare word may be a statement, such as VACUUM. An empty text is most likely an unset variable. */
 function looksLikeAddress(text: string): boolean {
   if (text === "" || /^\w+:\/\//.test(text)) return true;
-  return /^[\w[][^\s;'"(*]*$/.test(text) && /[.:]/.test(text);
+  if (/^(?:[-.]|select\b|values\b)|[\s;]/i.test(text)) return false;
+  return /[.:]/.test(text);
 }
 
 /** Returns the options that the value of `--url` stands for. */

@@ -74,6 +74,7 @@ test.each<[string[], Partial<ShellSettings>]>([
   [["-p", "4007", "-url=http://db:4005"], { hosts: ["db:4007"] }],
   [["-url", "db:4005,[::1]:4006"], { hosts: ["db:4005", "[::1]:4006"] }],
   [["-url", "db.example.com"], { hosts: ["db.example.com:80"] }],
+  [["-url", "ada:pa*ss@db:4005"], { hosts: ["db:4005"], user: "ada:pa*ss" }],
   [["-url:secret"], { hosts: ["127.0.0.1:4001"], user: "rl:secret" }],
   [["-url"], { hosts: ["127.0.0.1:4001"], user: "rl" }],
 ])("quolite sql %j tells an address from the user rl", (args, settings) => {
@@ -82,11 +83,14 @@ test.each<[string[], Partial<ShellSettings>]>([
   });
 });
 
-test.each(["VACUUM", "VALUES(1.5)", "SELECT'a:1'", ".tables"])("quolite sql -url %s runs it as the user rl", (line) => {
-  expect(readShellOptions(["-url", line], undefined, false)).toMatchObject({
-    value: { settings: { user: "rl" }, work: { lines: [line] } },
-  });
-});
+test.each(["VACUUM", "VALUES(1.5)", "SELECT-1.5", "SELECT'a:1'", ".tables"])(
+  "quolite sql -url %s runs it as the user rl",
+  (line) => {
+    expect(readShellOptions(["-url", line], undefined, false)).toMatchObject({
+      value: { settings: { user: "rl" }, work: { lines: [line] } },
+    });
+  },
+);
 
 test.each(["", "http://", "http://db:port", "http://a:%@db"])("the address %j is refused", (address) => {
   expect(readShellOptions(["-url", address], undefined, false)).toMatchObject({
