@@ -6,6 +6,8 @@ import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
+import { linkOf } from "../../support/slow-link.ts";
+import { newLink } from "./slow-links.ts";
 
 const oldCheckoutFor = releaseCheckout("0.5.0");
 const outboundTo = (hub: MemberProcess) => ["-raft-non-voter", "-raft-outbound-only", "-join", hub.raftAddress];
@@ -51,7 +53,7 @@ test("outbound-only replicas with one private address copy a secured database, f
   await expectRows(3);
 });
 
-test("an outbound-only replica fetches a snapshot from a leader that has moved while it was offline", async () => {
+test("an outbound-only replica that has missed the leader's move fetches its snapshot, and forwards requests meanwhile", async () => {
   const cluster = await startCluster(["bun"]);
   const hub = cluster.node(1);
   const device = await cluster.add("bun");
@@ -60,11 +62,15 @@ test("an outbound-only replica fetches a snapshot from a leader that has moved w
   await asAdmin(hub, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(6000000)"]);
   await hub.stop();
   hub.ports = { http: await freePort(), raft: await freePort() };
-  await hub.start();
-  const server = await device.launch(outboundTo(hub));
+  const link = newLink(linkOf(1_000_000));
+  const address = await link.addressOf(hub.ports.raft, "outside");
+  await hub.start(["-raft-adv-addr", address]);
+  const server = await device.launch(["-raft-non-voter", "-raft-outbound-only", "-join", address]);
+  await eventually(() => expect(server.output).toContain("fetching snapshot of n1"));
+  expect((await asAdmin(device, "/db/query", ["SELECT count(*) FROM t"])).results[0].values).toEqual([[1]]);
+  link.shape = linkOf(Number.POSITIVE_INFINITY);
   const read = () => asAdmin(device, "/db/query?level=none", ["SELECT count(*) FROM t"]);
   await eventually(async () => expect((await read()).results[0].values).toEqual([[1]]));
-  expect(server.output).toContain("fetching snapshot of n1");
   expect(server.output).not.toContain("lost node n1");
 });
 

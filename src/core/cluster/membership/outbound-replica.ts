@@ -13,8 +13,6 @@ const searchPauseMsMax = 20_000;
  */
 export class OutboundReplica {
   readonly #joining: JoinClient;
-  /** The leader that the last search has found. Its address takes precedence over the configuration, which may be old. */
-  #found: NodeAddress | null = null;
 
   constructor(joining: JoinClient) {
     this.#joining = joining;
@@ -41,8 +39,8 @@ export class OutboundReplica {
 
   #updateTunnels(): void {
     const { cluster, network } = this.#joining.node;
-    if (cluster.leader !== null && cluster.leader !== this.#found?.id) this.#found = null;
-    const found = this.#found;
+    if (cluster.leader !== null && cluster.leader !== cluster.foundLeader?.id) cluster.foundLeader = null;
+    const found = cluster.foundLeader;
     const others = this.#voters.filter(({ id }) => id !== found?.id);
     network.keepTunnels(found === null ? others : [found, ...others]);
   }
@@ -54,7 +52,7 @@ export class OutboundReplica {
     const ask = async (address: string): Promise<void> => {
       const result = await this.#joining.call(address, "node-meta", {}, askTimeoutMs);
       if (result.type !== "answered" || result.value.leader === null || cluster.leader !== null) return;
-      this.#found = result.value.leader;
+      cluster.foundLeader = result.value.leader;
       this.#updateTunnels();
     };
     await Promise.all([...addresses].map(ask));

@@ -16,6 +16,8 @@ export class ClusterState {
   joinIndex: LogIndex = logIndex(0);
   /** The server that is catching up before it gets a vote. Always null on followers. */
   joining: Member | null = null;
+  /** Where an outbound-only replica's last search has found the leader. It overrides the configuration, which may be old. */
+  foundLeader: Pick<Member, "id" | "address"> | null = null;
   readonly #listeners = new Set<() => void>();
 
   constructor(id: NodeId, configuration: Configuration) {
@@ -43,7 +45,9 @@ export class ClusterState {
 
   /** The leader as a member. Null if no leader is known, or if it is about to leave the cluster. */
   get leaderMember(): Member | null {
-    return (this.leader === null ? undefined : memberOf(this.configuration, this.leader)) ?? null;
+    const member = this.leader === null ? undefined : memberOf(this.configuration, this.leader);
+    if (member === undefined) return null;
+    return member.id === this.foundLeader?.id ? { ...member, address: this.foundLeader.address } : member;
   }
 
   /** Calls `changed` after each change. Returns a function that unsubscribes. */

@@ -180,7 +180,7 @@ export class PeerNetwork {
     return { ...this.#counters, inbound, links, callClients };
   }
 
-  /** Returns the address of a node with a link or tunnel to or from this one, or null. */
+  /** Returns the address that this node dials for its tunnel to a node, or else that of a link to or from the node, or null. */
   addressOf(id: NodeId): string | null {
     // A link through a tunnel never dials its own address, so it opens even if that address is outdated.
     return this.#tunnels.dialledAddress(id) ?? this.#links.addressOf(id) ?? null;
