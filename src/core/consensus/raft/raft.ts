@@ -125,14 +125,23 @@ function bootstrapPersisted(server: Server): void {
 
 /** Handles a message: first by the rules for all servers (Figure 2), then by those of its type. */
 function receive(server: Server, message: Message, bodies: unknown): void {
-  // A leader asks for votes only after it has stepped down.
-  if (message.type === "pre-vote" && message.from === server.presumedLeader) server.presumedLeader = null;
+  if (showsEndOfLeadership(server, message)) server.presumedLeader = null;
   if (message.to !== server.id || isDisruptive(server, message)) return;
   // The bootstrap entry is still being written, so the message would be checked against an incomplete log.
   if (server.bootstrapping !== null) return;
   if (message.term > server.currentTerm) becomeFollower(server, message.term, null);
   if (message.term < server.currentTerm) rejectStale(server, message);
   else apply(server, message, bodies);
+}
+
+/**
+ * A leader asks for votes only after it has stepped down. If its disk hangs, it can't save a later term and so asks for none, but the
+ * pre-votes of the other voters then carry that term.
+ */
+function showsEndOfLeadership(server: Server, message: Message): boolean {
+  if (message.type !== "pre-vote") return false;
+  if (message.from === server.presumedLeader) return true;
+  return message.term > server.currentTerm && server.voters.includes(message.from);
 }
 
 function apply(server: Server, message: Message, bodies: unknown): void {

@@ -1,8 +1,10 @@
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
-import { OneServer, s2, s3 } from "./one-server.ts";
+import { OneServer, s2, s3, s5 } from "./one-server.ts";
 
 const following = (): OneServer => new OneServer({ log: [1], term: 1 }).append(s2, 1, [1, 1], []).forget();
+
+const preVote = { type: "pre-vote", lastLogIndex: logIndex(1), lastLogTerm: term(1) } as const;
 
 function receiveSlowly(server: OneServer, from = s2): void {
   for (let ticks = 0; ticks < 100; ticks++) server.tick(1).step({ type: "peer-sending", id: from });
@@ -31,10 +33,8 @@ test("data from another follower doesn't prevent an election", () => {
 });
 
 test.each<[string, (follower: OneServer) => unknown]>([
-  [
-    "has stepped down",
-    (follower) => follower.receive(s2, 1, { type: "pre-vote", lastLogIndex: logIndex(1), lastLogTerm: term(1) }),
-  ],
+  ["has stepped down", (follower) => follower.receive(s2, 1, preVote)],
+  ["another voter has left for a later term", (follower) => follower.receive(s3, 2, preVote)],
   ["has died", (follower) => follower.step({ type: "peer-gone", id: s2 })],
   ["led an earlier term", (follower) => follower.receive(s3, 2, { type: "request-vote-response", voteGranted: false })],
 ])("data from a leader that %s doesn't prevent an election", (_, learn) => {
@@ -42,6 +42,15 @@ test.each<[string, (follower: OneServer) => unknown]>([
   learn(follower);
   receiveSlowly(follower);
   expect(follower.raft.role).toBe("pre-candidate");
+});
+
+test.each([
+  ["a voter that has merely timed out", s3, 1],
+  ["a removed server with a later term", s5, 2],
+])("data from the leader still prevents an election after a pre-vote from %s", (_, from, itsTerm) => {
+  const follower = following().receive(from, itsTerm, preVote);
+  receiveSlowly(follower);
+  expect([follower.raft.role, follower.raft.leader]).toEqual(["follower", s2]);
 });
 
 test("a leader resends lost entries once, although late rejections alternate with responses to overtaking heartbeats", () => {
