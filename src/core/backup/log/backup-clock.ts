@@ -181,11 +181,16 @@ export class BackupClock {
     return "compared";
   }
 
-  /** A node whose clock has jumped votes with the last confirmed offset, but only while another clock still shows it. */
+  /**
+   * A node whose clock has jumped votes with the last confirmed offset, but only while another clock still shows it. A reading that
+   * agrees with both counts for the nearer one, or else the dates would alternate between two clocks that barely disagree.
+   */
   #voteMs(ownMs: number, others: readonly number[]): number {
-    const isShown = (offsetMs: number): boolean => others.some((otherMs) => clocksAgree(otherMs, offsetMs));
     const confirmedMs = this.#confirmedMs ?? ownMs;
-    return !isShown(ownMs) && isShown(confirmedMs) ? confirmedMs : ownMs;
+    const showsConfirmed = (otherMs: number): boolean => clocksAgree(otherMs, confirmedMs);
+    const showsOwn = (otherMs: number): boolean =>
+      clocksAgree(otherMs, ownMs) && Math.abs(otherMs - ownMs) <= Math.abs(otherMs - confirmedMs);
+    return !others.some(showsOwn) && others.some(showsConfirmed) ? confirmedMs : ownMs;
   }
 
   #adopt(ownMs: number, bestMs: number, secondMs: number | null): void {

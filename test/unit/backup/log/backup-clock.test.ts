@@ -50,6 +50,16 @@ test("a backup clock drops a confirmed time that no other clock shows any more",
   expect(await opinionsAfter([5, 5], [])).toEqual([0, null]);
 });
 
+test("a clock that was narrowly outvoted stays so when the store's date is rounded toward it", async () => {
+  const node = new DatingNode();
+  node.errorMs = -3_400;
+  expect(await node.compare(ahead(0), ahead(0))).toEqual([0, 0]);
+  expect(await node.compare(ahead(-900))).toEqual([0, 0]);
+  node.errorMs = 0;
+  await node.compare(ahead(-900));
+  expect(node.lines).toEqual([expect.stringContaining("3s behind"), expect.stringContaining("clock again")]);
+});
+
 test("a comparison ends at the first clock that agrees, unless that may be the node's own", async () => {
   const silent: Answer = new Promise(() => undefined);
   expect(await new DatingNode().compare(silent, ahead(0))).toEqual([0, 0]);
