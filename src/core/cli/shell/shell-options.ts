@@ -256,7 +256,8 @@ const isUrlOption = (word: string, next: string | undefined): boolean =>
 
 /** A bare word may be a statement, such as VACUUM. An empty text is most likely an unset variable. */
 function looksLikeAddress(text: string): boolean {
-  if (text === "" || /^\w+:\/\//.test(text)) return true;
+  if (text === "" || /^\w+:\/\/|^[\w[]\S*:\d+$/.test(text)) return true;
+  // SELECT and VALUES need no space before an expression, as in VALUES(1.5).
   if (/^(?:[-.]|select\b|values\b)|[\s;]/i.test(text)) return false;
   return /[.:]/.test(text);
 }

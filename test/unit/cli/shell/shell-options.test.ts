@@ -75,6 +75,7 @@ test.each<[string[], Partial<ShellSettings>]>([
   [["-url", "db:4005,[::1]:4006"], { hosts: ["db:4005", "[::1]:4006"] }],
   [["-url", "db.example.com"], { hosts: ["db.example.com:80"] }],
   [["-url", "ada:pa*ss@db:4005"], { hosts: ["db:4005"], user: "ada:pa*ss" }],
+  [["-url", "values-db:4005"], { hosts: ["values-db:4005"] }],
   [["-url:secret"], { hosts: ["127.0.0.1:4001"], user: "rl:secret" }],
   [["-url"], { hosts: ["127.0.0.1:4001"], user: "rl" }],
 ])("quolite sql %j tells an address from the user rl", (args, settings) => {
