@@ -33,7 +33,7 @@ export const shippingMutants: readonly Mutant[] = [
     name: "backups-dated-by-one-clock",
     about: "a restore by time returns another state after the leader's clock has jumped",
     file: "src/core/backup/log/backup-clock.ts",
-    from: "ranked(this.#voteMs(ownMs, others), others);",
+    from: "ranked(this.#voteMs(ownMs, others, wasSet), others);",
     to: "ranked(ownMs, [ownMs]);",
     where: { ...alone, uses: ["shipping", "one wrong clock"] },
     seedsMax: 80,

@@ -166,6 +166,7 @@ export class BackupClock {
     const ownMs = this.#ownOffsetMs();
     const others = readings.filter((reading) => !reading.mayBeOwn || !agrees(reading)).map(({ offsetMs }) => offsetMs);
     if (others.length === 0) this.#logJump(ownMs);
+    const wasSet = Math.abs(ownMs - this.#lastOwnMs) > jitterMs;
     this.#lastOwnMs = ownMs;
     if (hasFailure && others.length === 0) {
       // Earlier readings can't confirm a date, but they can still cast doubt on it.
@@ -174,7 +175,7 @@ export class BackupClock {
       return "failed";
     }
     this.#lastOthers = others;
-    const [bestMs = ownMs, secondMs = null] = ranked(this.#voteMs(ownMs, others), others);
+    const [bestMs = ownMs, secondMs = null] = ranked(this.#voteMs(ownMs, others, wasSet), others);
     this.#adopt(ownMs, bestMs, secondMs);
     // A directory's agreement counts here, because a directory that still shows this offset after a jump has a clock of its own.
     if (readings.length > 0 && (this.#secondAheadMs ?? 0) === 0) this.#confirmedMs = this.#offsetMs;
@@ -183,13 +184,14 @@ export class BackupClock {
 
   /**
    * A node whose clock has jumped votes with the last confirmed offset, but only while another clock still shows it. A reading that
-   * agrees with both counts for the nearer one, or else the dates would alternate between two clocks that barely disagree.
+   * agrees with both counts for the nearer one, or else the dates would alternate between two clocks that barely disagree. But it counts
+   * for a clock that has just been set, because that is most likely a correction.
    */
-  #voteMs(ownMs: number, others: readonly number[]): number {
+  #voteMs(ownMs: number, others: readonly number[], wasSet: boolean): number {
     const confirmedMs = this.#confirmedMs ?? ownMs;
     const showsConfirmed = (otherMs: number): boolean => clocksAgree(otherMs, confirmedMs);
     const showsOwn = (otherMs: number): boolean =>
-      clocksAgree(otherMs, ownMs) && Math.abs(otherMs - ownMs) <= Math.abs(otherMs - confirmedMs);
+      clocksAgree(otherMs, ownMs) && (wasSet || Math.abs(otherMs - ownMs) <= Math.abs(otherMs - confirmedMs));
     return !others.some(showsOwn) && others.some(showsConfirmed) ? confirmedMs : ownMs;
   }
 

@@ -16,7 +16,7 @@ export class ClusterState {
   joinIndex: LogIndex = logIndex(0);
   /** The server that is catching up before it gets a vote. Always null on followers. */
   joining: Member | null = null;
-  /** Where an outbound-only replica's last search has found the leader. It overrides the configuration, which may be old. */
+  /** Where an outbound-only replica's last search has found the leader, if anywhere. It overrides the configuration, which may be old. */
   foundLeader: Pick<Member, "id" | "address"> | null = null;
   readonly #listeners = new Set<() => void>();
 

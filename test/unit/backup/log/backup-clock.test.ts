@@ -60,6 +60,14 @@ test("a clock that was narrowly outvoted stays so when the store's date is round
   expect(node.lines).toEqual([expect.stringContaining("3s behind"), expect.stringContaining("clock again")]);
 });
 
+test("a corrected clock counts at once, even if the reading that confirms it is nearer to its old error", async () => {
+  const node = new DatingNode();
+  node.errorMs = 4_000;
+  await node.compare(ahead(2_500));
+  node.errorMs = 0;
+  for (let times = 0; times < 2; times++) expect(await node.compare(ahead(2_500))).toEqual([0, 0]);
+});
+
 test("a comparison ends at the first clock that agrees, unless that may be the node's own", async () => {
   const silent: Answer = new Promise(() => undefined);
   expect(await new DatingNode().compare(silent, ahead(0))).toEqual([0, 0]);

@@ -34,7 +34,7 @@ test("data from another follower doesn't prevent an election", () => {
 
 test.each<[string, (follower: OneServer) => unknown]>([
   ["has stepped down", (follower) => follower.receive(s2, 1, preVote)],
-  ["another voter has left for a later term", (follower) => follower.receive(s3, 2, preVote)],
+  ["is a term behind another voter", (follower) => follower.receive(s3, 2, preVote)],
   ["has died", (follower) => follower.step({ type: "peer-gone", id: s2 })],
   ["led an earlier term", (follower) => follower.receive(s3, 2, { type: "request-vote-response", voteGranted: false })],
 ])("data from a leader that %s doesn't prevent an election", (_, learn) => {
