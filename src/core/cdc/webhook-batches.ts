@@ -1,5 +1,5 @@
 import { joinBytes, type LogIndex, logIndex } from "../base/mod.ts";
-import { type Clock, delay, endOfTurn, type Timers } from "../ports/mod.ts";
+import { type Clock, delay, endOfTurn, type Timers, unlessAborted } from "../ports/mod.ts";
 import type { RowChanges } from "../service/mod.ts";
 import type { ChangedTable } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
@@ -88,7 +88,8 @@ export class WebhookBatches {
       let [commits, sizeBytes, endMs] = [0, 0, Number.POSITIVE_INFINITY];
       while (commits < batchCommitsMax && sizeBytes < bytesMax && !signal.aborted) {
         if (idle.signal.aborted) idle = new AbortController();
-        const item = await this.#readItem();
+        // A read may wait for an absent member that has the changes.
+        const item = await unlessAborted(signal, this.#readItem());
         if (item === "end") {
           const waitMs = Math.min(idleMsMax, endMs - clock.monotonicMs());
           if (waitMs <= 0) break;
@@ -106,6 +107,9 @@ export class WebhookBatches {
       }
       const separated = items.flatMap((item, nth) => (nth === 0 ? [item] : [comma, item]));
       return signal.aborted ? null : { body: joinBytes([this.#head, ...separated, tail]), events: items.length };
+    } catch (error) {
+      if (signal.aborted) return null;
+      throw error;
     } finally {
       unsubscribe();
       signal.removeEventListener("abort", wake);

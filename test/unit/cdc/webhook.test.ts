@@ -260,6 +260,15 @@ describe("the webhook across leader changes", () => {
     expect(cluster.settings.webhook?.through).toBe(1);
   });
 
+  test("a stopping leader doesn't wait for changes that only an absent member has", async () => {
+    cluster.rows.read = () => new Promise(() => undefined);
+    const webhook = cluster.start();
+    await pass(1_000);
+    const finished = webhook.finish(5_000).then(() => "finished");
+    await pass(0);
+    expect(await Promise.race([finished, "waiting"])).toBe("finished");
+  });
+
   test("the webhook waits until change capture can be enabled, and logs why it waits", async () => {
     cluster.settings = { capture: null, webhook: null };
     cluster.start();
