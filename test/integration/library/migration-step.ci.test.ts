@@ -11,10 +11,12 @@ let beforeRequest = async (_body: string): Promise<void> => {};
 const client = await open({
   url: "http://localhost:4001",
   fetch: async (url, options) => {
-    const body = await new Request(url, options).text();
+    // On Deno, the body of a write is a stream, which can be read only once.
+    const request = new Request(url, options);
+    const body = await request.clone().text();
     sent.push(body);
     await beforeRequest(body);
-    return node.fetch(url, options);
+    return node.fetch(request);
   },
 });
 afterAll(async () => {

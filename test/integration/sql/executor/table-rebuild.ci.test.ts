@@ -273,7 +273,11 @@ test("a rebuild that would fill a column with its own name fails in every kind o
       await db.transaction((tx) => tx.execute(`${sql} WHERE id = ?`, 2), mode);
     }
     for (const path of ["execute", "load"]) {
-      const response = await db.fetch(`/db/${path}`, { method: "POST", body: sql });
+      const response = await db.fetch(`/db/${path}`, {
+        method: "POST",
+        headers: { "content-type": "text/plain" },
+        body: sql,
+      });
       expect(await response.text()).toContain(`"error":"${message}`);
     }
     expect(await db.query("SELECT * FROM __new_parents")).toEqual([]);

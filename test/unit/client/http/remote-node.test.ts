@@ -44,7 +44,11 @@ async function client(path: (typeof paths)[number]) {
   const plain = { fetch: serve, fastPath: () => null };
   const app = path === "an older node" ? plain : new HeartbeatApp(plain, time);
   const pool: ("alive" | "forgotten")[] = [];
+  let poolOwner: unknown;
   const exchange: Fetch = async (url, init) => {
+    // On Deno, the client gets new connections by passing another HTTP client.
+    if (Object(init).client !== poolOwner) pool.length = 0;
+    poolOwner = Object(init).client;
     if (pool.pop() === "forgotten") return new Promise(() => undefined);
     const response = await app.fetch(new Request(url, init), { isClosed: () => false, remoteAddress: "" });
     pool.push("alive");
@@ -70,7 +74,7 @@ test.for(paths)("reads and writes through %s recover within 45 s when all connec
   const { db, runs, within, forget } = await client(path);
   for (const sql of ["SELECT a", "DELETE FROM t RETURNING a"]) {
     forget();
-    expect(await within(45_000, db.query(sql))).toEqual(rows);
+    expect(await within(45_000, db.query(sql)), sql).toEqual(rows);
     expect(runs.splice(0)).toEqual([sql]);
   }
 });
