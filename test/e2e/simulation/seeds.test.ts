@@ -23,10 +23,12 @@ const singleNodes: Overrides = {
   favors: ["runaway"],
   targetedFault: "hang in an inline write",
 };
-const flagsOf = ({ voters, replacesOften, favors = [], targetedFault }: Overrides): string =>
+const suspendedNodes: Overrides = { voters: 1, replicas: 0, uses: ["shipping", "suspension"] };
+const flagsOf = ({ voters, replacesOften, favors = [], uses = [], targetedFault }: Overrides): string =>
   [
     ` --voters ${voters} --replicas 0`,
     replacesOften ? " --replace-often" : "",
+    uses.includes("suspension") ? " --suspension" : "",
     ...favors.map((name) => ` --favor ${name}`),
     targetedFault === undefined ? "" : ` --targeted-fault "${targetedFault}"`,
   ].join("");
@@ -64,6 +66,7 @@ test("simulated clusters violate no invariant under injected faults, and the run
     });
   await runSeeds({ first: 1, count: freeSeeds, stride: 1 }, null);
   if (isFullTier) await runSeeds({ first: 1, count: 40, stride: 1 }, singleNodes);
+  if (isFullTier) await runSeeds({ first: 1, count: 8, stride: 1 }, suspendedNodes);
   const stride = rareClusters.length;
   const count = (seedsMax - freeSeeds) / stride;
   if (isFullTier)
