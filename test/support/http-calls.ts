@@ -49,6 +49,13 @@ export async function postFile(url: string, path: string): Promise<void> {
   if (response.status !== 200) throw new Error(`${response.status} ${text}`);
 }
 
+/** Returns the response to a request with a JSON body or none, however long it takes. `fetch` gives up after five minutes. */
+export async function askPatiently(method: string, url: string, json?: unknown) {
+  const body = json === undefined ? null : new TextEncoder().encode(JSON.stringify(json));
+  const response = await request(method, url, body, "application/json");
+  return { status: response.status, text: Buffer.from(await readResponse(response, answerBytesMax)).toString() };
+}
+
 /** Returns the body of a GET, however long it takes. Throws unless the status is 200. */
 export async function download(url: string): Promise<AsyncIterable<Uint8Array>> {
   const response = await request("GET", url, null);
@@ -64,7 +71,12 @@ export async function countBytes(url: string): Promise<number> {
 }
 
 /** Sends a request that may take any time. */
-function request(method: string, url: string, body: StreamedBody | null): Promise<HttpClientResponse> {
-  const headers = body === null ? {} : { "content-type": "application/octet-stream" };
+function request(
+  method: string,
+  url: string,
+  body: StreamedBody | Uint8Array<ArrayBuffer> | null,
+  type = "application/octet-stream",
+): Promise<HttpClientResponse> {
+  const headers = body === null ? {} : { "content-type": type };
   return httpClient.request({ method, url, headers, body, tls: null, usesProxy: false }, new AbortController().signal);
 }

@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { ask, eventually } from "../../support/cluster-fixture.ts";
-import { execute, postFile } from "../../support/http-calls.ts";
+import { askPatiently, postFile } from "../../support/http-calls.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { LargeCluster, roles } from "./large-cluster.ts";
 import { schema, selectAll } from "./large-table.ts";
@@ -152,7 +152,8 @@ function copyAndErasure(sweep: Sweep): void {
       await cluster.expectEverywhere(table, "copy");
       // Every row gets the word, so the copy no longer shares its pages.
       const rewrite = "UPDATE t SET s = 'SECRET' || 'WORD' || substr(s, 11)";
-      await execute(cluster[role].url, [rewrite], cluster.search("", "copy"));
+      const url = `${cluster[role].url}/db/execute${cluster.search("", "copy")}`;
+      expect((await askPatiently("POST", url, [rewrite])).text).toContain("rows_affected");
       expect(await isStoredIn(cluster.leader.dir, "SECRETWORD")).toBe(true);
       await cluster.manage(role, "DELETE", "/databases/copy");
       await cluster.manage(role, "POST", "/erase?timeout=30m");
