@@ -2,6 +2,7 @@
  * The life of a cluster on slow links. Other runs overlap many faults, so they can't say how many bytes or seconds anything should take.
  * This one goes through episodes one at a time, in an order and on links that the seed chooses. Its data is random, and can't be compressed.
  */
+import { sampleBytes } from "../../../src/core/peers/transport/link-gauge.ts";
 import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
 import type { Simulation } from "../harness/simulation.ts";
@@ -234,7 +235,8 @@ export class EdgeRun {
   /** Restarts the device, which needs only the pages that differ from its last checkpoint. */
   async #return(changedBytes: number): Promise<void> {
     const cluster = this.#cluster;
-    const neededBytes = changedBytes + (cluster.logBytes.get(cluster.device.name) ?? 0);
+    // The new connection measures the link before it carries pages.
+    const neededBytes = sampleBytes + changedBytes + (cluster.logBytes.get(cluster.device.name) ?? 0);
     await checkBytes(cluster, neededBytes, async () => cluster.device.start());
     await this.#outwaitDeadConnections();
   }
