@@ -56,7 +56,7 @@ export interface RaftOptions {
   readonly transferTicks: number;
   /** A leader steps down once its disk has stalled for this long on entries that a majority has stored without it. */
   readonly diskStallTicks: number;
-  /** Interval between heartbeats to an outbound-only replica that is up to date. See `quiet-replicas.ts`. */
+  /** Interval between heartbeats to an outbound-only replica that is up to date (`quiet-replicas.ts`), and out of band to a voter. */
   readonly quietHeartbeatTicks: number;
   /** Whether this server is such a replica. */
   readonly isQuiet: boolean;

@@ -81,7 +81,7 @@ export function tickLeader(server: Server, leader: Leader): void {
       else resendOffer(server, leader, id);
     }
     if (nowTick >= heartbeatTick(server, progress)) heartbeat(server, leader, id);
-    if (nowTick >= nextAheadTick(server, progress)) heartbeatAhead(server, leader, id);
+    if (nowTick >= nextAheadTick(server, id, progress)) heartbeatAhead(server, leader, id);
   }
   tickReads(server, leader);
   tickJoining(server, leader);
@@ -96,11 +96,16 @@ function heartbeatTick({ commitIndex, options, log }: Server, progress: Progress
   return sentTick + (lacksCommit ? Math.min(options.commitTicks, ticks) : ticks);
 }
 
-/** Returns the tick of the next out-of-band heartbeat, or infinity if no entries are in flight. */
-const nextAheadTick = ({ options, log }: Server, progress: Progress): number =>
-  progress.window.messages === 0
-    ? Number.POSITIVE_INFINITY
-    : progress.aheadTick + heartbeatInterval(options, progress, log.lastIndex);
+/**
+ * Returns the tick of the next out-of-band heartbeat, or infinity if none is needed. Voters get a few even without entries in flight, so
+ * that the connection stays open. Opening it takes several round trips, for which the lease leaves no time on a distant link.
+ */
+function nextAheadTick({ options, log, voters }: Server, id: NodeId, progress: Progress): number {
+  const isKeptOpen = progress.state === "replicate" && voters.includes(id);
+  const keepAliveTick = isKeptOpen ? progress.sentAheadTick + options.quietHeartbeatTicks : Number.POSITIVE_INFINITY;
+  if (progress.window.messages === 0) return keepAliveTick;
+  return Math.min(keepAliveTick, progress.aheadTick + heartbeatInterval(options, progress, log.lastIndex));
+}
 
 /** Returns how many ticks a leader can take in one step without delaying anything that is due. */
 export function leaderTicksAtOnce(server: Server, leader: Leader): number {
@@ -110,10 +115,10 @@ export function leaderTicksAtOnce(server: Server, leader: Leader): number {
   if (!hasMajorityContact(server, leader)) return 1;
   const { nowTick, options } = server;
   let dueTick = Number.POSITIVE_INFINITY;
-  for (const follower of progress.values()) {
+  for (const [id, follower] of progress) {
     if (follower.state === "snapshot") return 1;
     const silentTick = follower.contactTick + options.leaderLeaseTicks + 1;
-    dueTick = Math.min(dueTick, heartbeatTick(server, follower), nextAheadTick(server, follower));
+    dueTick = Math.min(dueTick, heartbeatTick(server, follower), nextAheadTick(server, id, follower));
     if (silentTick > nowTick) dueTick = Math.min(dueTick, silentTick);
   }
   return dueTick - nowTick;

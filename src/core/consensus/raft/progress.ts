@@ -105,6 +105,8 @@ export class Progress {
   syncingTick = Number.NEGATIVE_INFINITY;
   /** Tick of the last message to the follower. */
   sentTick: number;
+  /** Tick of the last out-of-band heartbeat, or at which the leader began to track the follower. */
+  sentAheadTick: number;
   /** Tick of the last out-of-band heartbeat, or at which the window became non-empty if that is later. */
   aheadTick = 0;
   /** Whether an out-of-band heartbeat was sent since the last loss, so that responses may arrive out of order. */
@@ -127,6 +129,7 @@ export class Progress {
     this.nextIndex = nextIndex;
     this.contactTick = nowTick;
     this.sentTick = nowTick;
+    this.sentAheadTick = nowTick;
     this.window = new Window(options.windowMessagesMax, options.windowBytesMax);
   }
 

@@ -46,6 +46,7 @@ export function heartbeat(server: Server, leader: Leader, to: NodeId): void {
 export function heartbeatAhead(server: Server, leader: Leader, to: NodeId): void {
   const progress = progressOf(leader, to);
   progress.aheadTick = server.nowTick;
+  progress.sentAheadTick = server.nowTick;
   progress.isOvertaken = true;
   // If the acknowledged entry has been compacted, use index 0, where all logs match.
   const confirmedTerm = server.log.termAt(progress.matchIndex);
