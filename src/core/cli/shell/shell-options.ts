@@ -256,10 +256,9 @@ const isUrlOption = (word: string, next: string | undefined): boolean =>
 
 /** A bare word may be a statement, such as VACUUM. An empty text is most likely an unset variable. */
 function looksLikeAddress(text: string): boolean {
-  if (text === "" || /^\w+:\/\/|^[\w[]\S*:\d+$/.test(text)) return true;
-  // SELECT and VALUES need no space before an expression, as in VALUES(1.5).
-  if (/^(?:[-.]|select\b|values\b)|[\s;]/i.test(text)) return false;
-  return /[.:]/.test(text);
+  const hasSchemeOrPort = /^\w+:\/\/|^[\w[]\S*:\d+(?:\/\S*)?$/.test(text);
+  const isDomainOrIp = /^\w[\w.-]*\.[a-zA-Z]+$|^\d+(?:\.\d+){3}$/.test(text);
+  return text === "" || hasSchemeOrPort || isDomainOrIp;
 }
 
 /** Returns the options that the value of `--url` stands for. */
