@@ -97,6 +97,8 @@ export class BackupClock {
   #lastOthers: readonly number[] = [];
   /** This node's offset at the last comparison. */
   #lastOwnMs: number;
+  /** This node's offset at the last comparison that didn't fail. */
+  #comparedOwnMs: number;
   /** How far this node's clock was ahead according to the last log line. */
   #loggedAheadMs = 0;
   #worst = { doubtMs: 0, untilMs: 0 };
@@ -108,6 +110,7 @@ export class BackupClock {
     this.#peers = peers;
     this.#say = say;
     this.#lastOwnMs = this.#ownOffsetMs();
+    this.#comparedOwnMs = this.#lastOwnMs;
   }
 
   /** The current doubt, or a larger recent one, so that monitoring can't miss it between two scrapes. */
@@ -166,7 +169,6 @@ export class BackupClock {
     const ownMs = this.#ownOffsetMs();
     const others = readings.filter((reading) => !reading.mayBeOwn || !agrees(reading)).map(({ offsetMs }) => offsetMs);
     if (others.length === 0) this.#logJump(ownMs);
-    const wasSet = Math.abs(ownMs - this.#lastOwnMs) > jitterMs;
     this.#lastOwnMs = ownMs;
     if (hasFailure && others.length === 0) {
       // Earlier readings can't confirm a date, but they can still cast doubt on it.
@@ -174,6 +176,8 @@ export class BackupClock {
       this.#adopt(ownMs, ownMs, isDoubted ? (this.#lastOthers[0] ?? null) : null);
       return "failed";
     }
+    const wasSet = Math.abs(ownMs - this.#comparedOwnMs) > jitterMs;
+    this.#comparedOwnMs = ownMs;
     this.#lastOthers = others;
     const [bestMs = ownMs, secondMs = null] = ranked(this.#voteMs(ownMs, others, wasSet), others);
     this.#adopt(ownMs, bestMs, secondMs);
@@ -183,9 +187,11 @@ export class BackupClock {
   }
 
   /**
-   * A node whose clock has jumped votes with the last confirmed offset, but only while another clock still shows it. A reading that
-   * agrees with both counts for the nearer one, or else the dates would alternate between two clocks that barely disagree. But it counts
-   * for a clock that has just been set, because that is most likely a correction.
+   * A node whose clock has jumped votes with the last confirmed offset, but only while another clock still shows it.
+   *
+   * A reading can agree with both: say, this node shows 12:00:00, the confirmed time is 12:00:04, and a peer shows 12:00:03. The peer then
+   * supports the nearer time, 12:00:04, or else the dates would alternate. If this node's clock has just been set, the peer supports
+   * 12:00:00 instead, because that was most likely a correction.
    */
   #voteMs(ownMs: number, others: readonly number[], wasSet: boolean): number {
     const confirmedMs = this.#confirmedMs ?? ownMs;

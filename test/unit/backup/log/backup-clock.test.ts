@@ -68,6 +68,15 @@ test("a corrected clock counts at once, even if the reading that confirms it is 
   for (let times = 0; times < 2; times++) expect(await node.compare(ahead(2_500))).toEqual([0, 0]);
 });
 
+test("a corrected clock also counts if the first comparison after the correction fails", async () => {
+  const node = new DatingNode();
+  node.errorMs = 4_000;
+  await node.compare(ahead(2_500));
+  node.errorMs = 0;
+  await node.compare(Promise.reject(new Error("unreachable")));
+  expect(await node.compare(ahead(2_500))).toEqual([0, 0]);
+});
+
 test("a comparison ends at the first clock that agrees, unless that may be the node's own", async () => {
   const silent: Answer = new Promise(() => undefined);
   expect(await new DatingNode().compare(silent, ahead(0))).toEqual([0, 0]);
