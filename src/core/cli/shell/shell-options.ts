@@ -254,12 +254,18 @@ function readShort(token: string, table: Table): Outcome<readonly Given[]> {
 const isUrlOption = (word: string, next: string | undefined): boolean =>
   word.startsWith("url=") || (word === "url" && next !== undefined && looksLikeAddress(next));
 
-/** A bare word may be a statement, such as VACUUM. An empty text is most likely an unset variable. */
-function looksLikeAddress(text: string): boolean {
-  const hasSchemeOrPort = /^\w+:\/\/|^[\w[]\S*:\d+(?:\/\S*)?$/.test(text);
-  const isDomainOrIp = /^\w[\w.-]*\.[a-zA-Z]+$|^\d+(?:\.\d+){3}$/.test(text);
-  return text === "" || hasSchemeOrPort || isDomainOrIp;
-}
+/** Ways in which an address can begin, but a statement can't. A bare word may be a statement, such as VACUUM. */
+const addressStarts = {
+  scheme: /^\w+:\/\//,
+  login: /^[\w.%-]+:\S*@/,
+  hostAndPort: /^\w[\w.@-]*:\d+(?:$|[,/])/,
+  domain: /^\w[\w.@-]*\.[a-zA-Z]+(?:$|[,/])/,
+  ipAddress: /^\d+\.|^\[/,
+} as const;
+
+/** An empty text is most likely an unset variable. */
+const looksLikeAddress = (text: string): boolean =>
+  text === "" || Object.values(addressStarts).some((start) => start.test(text));
 
 /** Returns the options that the value of `--url` stands for. */
 function readUrls(text: string | undefined): Outcome<readonly (readonly [OptionName, string])[]> {

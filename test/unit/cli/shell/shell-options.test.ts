@@ -76,6 +76,11 @@ test.each<[string[], Partial<ShellSettings>]>([
   [["-url", "db.example.com"], { hosts: ["db.example.com:80"] }],
   [["-url", "ada:pa*ss@db:4005"], { hosts: ["db:4005"], user: "ada:pa*ss" }],
   [["-url", "values-db:4005"], { hosts: ["values-db:4005"] }],
+  [["-url", "a.example.com,b.example.com"], { hosts: ["a.example.com:80", "b.example.com:80"] }],
+  [["-url", "db1:4005, db2:4006"], { hosts: ["db1:4005", "db2:4006"] }],
+  [["-url", "db.example.com/sql"], { hosts: ["db.example.com:80"], prefix: "/sql/" }],
+  [["-url", "ada:secret@db"], { hosts: ["db:80"], user: "ada:secret" }],
+  [["-url", "[::1]"], { hosts: ["[::1]:80"] }],
   [["-url:secret"], { hosts: ["127.0.0.1:4001"], user: "rl:secret" }],
   [["-url"], { hosts: ["127.0.0.1:4001"], user: "rl" }],
 ])("quolite sql %j tells an address from the user rl", (args, settings) => {
