@@ -77,6 +77,18 @@ export class WebhookBatches {
 
   /** Resolves once a batch is full or its first change has waited long enough, or to null if the signal aborts. */
   async next(signal: AbortSignal): Promise<WebhookBatch | null> {
+    try {
+      // A read may wait for an absent member that has the changes.
+      const items = await unlessAborted(signal, this.#collect(signal));
+      const separated = items.flatMap((item, nth) => (nth === 0 ? [item] : [comma, item]));
+      return signal.aborted ? null : { body: joinBytes([this.#head, ...separated, tail]), events: items.length };
+    } catch (error) {
+      if (signal.aborted) return null;
+      throw error;
+    }
+  }
+
+  async #collect(signal: AbortSignal): Promise<readonly Uint8Array[]> {
     let idle = new AbortController();
     const wake = (): void => idle.abort();
     const unsubscribe = this.#rows.onCommit(wake);
@@ -88,8 +100,7 @@ export class WebhookBatches {
       let [commits, sizeBytes, endMs] = [0, 0, Number.POSITIVE_INFINITY];
       while (commits < batchCommitsMax && sizeBytes < bytesMax && !signal.aborted) {
         if (idle.signal.aborted) idle = new AbortController();
-        // A read may wait for an absent member that has the changes.
-        const item = await unlessAborted(signal, this.#readItem());
+        const item = await this.#readItem();
         if (item === "end") {
           const waitMs = Math.min(idleMsMax, endMs - clock.monotonicMs());
           if (waitMs <= 0) break;
@@ -105,11 +116,7 @@ export class WebhookBatches {
           if (!this.#readPosition.isBegun) commits++;
         }
       }
-      const separated = items.flatMap((item, nth) => (nth === 0 ? [item] : [comma, item]));
-      return signal.aborted ? null : { body: joinBytes([this.#head, ...separated, tail]), events: items.length };
-    } catch (error) {
-      if (signal.aborted) return null;
-      throw error;
+      return items;
     } finally {
       unsubscribe();
       signal.removeEventListener("abort", wake);
