@@ -104,7 +104,8 @@ function nextAheadTick({ options, log, voters }: Server, id: NodeId, progress: P
   const isKeptOpen = progress.state === "replicate" && voters.includes(id);
   const keepAliveTick = isKeptOpen ? progress.sentAheadTick + options.quietHeartbeatTicks : Number.POSITIVE_INFINITY;
   if (progress.window.messages === 0) return keepAliveTick;
-  return Math.min(keepAliveTick, progress.aheadTick + heartbeatInterval(options, progress, log.lastIndex));
+  const sinceTick = Math.max(progress.inFlightSinceTick, progress.sentAheadTick);
+  return Math.min(keepAliveTick, sinceTick + heartbeatInterval(options, progress, log.lastIndex));
 }
 
 /** Returns how many ticks a leader can take in one step without delaying anything that is due. */

@@ -107,8 +107,8 @@ export class Progress {
   sentTick: number;
   /** Tick of the last out-of-band heartbeat, or at which the leader began to track the follower. */
   sentAheadTick: number;
-  /** Tick of the last out-of-band heartbeat, or at which the window became non-empty if that is later. */
-  aheadTick = 0;
+  /** Tick at which the window last became non-empty. */
+  inFlightSinceTick = 0;
   /** Whether an out-of-band heartbeat was sent since the last loss, so that responses may arrive out of order. */
   isOvertaken = false;
   /** Messages of earlier rounds were sent before the leader noticed the last loss. */

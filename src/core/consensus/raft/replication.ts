@@ -17,7 +17,7 @@ export function replicate(server: Server, leader: Leader, to: NodeId): void {
   while (progress.nextIndex <= server.log.lastIndex && !progress.window.full) {
     const entries = server.log.slice(progress.nextIndex, messageEntriesMax, messageBytesMax);
     sendAppendEntries(server, leader, to, entries);
-    if (progress.window.messages === 0) progress.aheadTick = server.nowTick;
+    if (progress.window.messages === 0) progress.inFlightSinceTick = server.nowTick;
     const last = lastOf(entries);
     progress.window.add(
       last,
@@ -45,7 +45,6 @@ export function heartbeat(server: Server, leader: Leader, to: NodeId): void {
  */
 export function heartbeatAhead(server: Server, leader: Leader, to: NodeId): void {
   const progress = progressOf(leader, to);
-  progress.aheadTick = server.nowTick;
   progress.sentAheadTick = server.nowTick;
   progress.isOvertaken = true;
   // If the acknowledged entry has been compacted, use index 0, where all logs match.
