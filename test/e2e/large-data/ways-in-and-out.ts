@@ -153,7 +153,9 @@ function copyAndErasure(sweep: Sweep): void {
       // Every row gets the word, so the copy no longer shares its pages.
       const rewrite = "UPDATE t SET s = 'SECRET' || 'WORD' || substr(s, 11)";
       const url = `${cluster[role].url}/db/execute${cluster.search("", "copy")}`;
-      expect((await askPatiently("POST", url, [rewrite])).text).toContain("rows_affected");
+      const { status, text } = await askPatiently("POST", url, [rewrite]);
+      expect(status, text).toBe(200);
+      expect(text).not.toContain(`"error"`);
       expect(await isStoredIn(cluster.leader.dir, "SECRETWORD")).toBe(true);
       await cluster.manage(role, "DELETE", "/databases/copy");
       await cluster.manage(role, "POST", "/erase?timeout=30m");
