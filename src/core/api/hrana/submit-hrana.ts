@@ -135,14 +135,13 @@ export async function submitBody(
   { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<ApiResponse> {
-  const level = parameters.readLevel;
-  if (level === null) return errorResponse(400, "read_level must be none, weak, linearizable, strong or auto");
   // Every client asks for a ticket when it opens. One that may only read gets none, but must not show up as a failed request.
   if (endpoint === "query" && idempotencyKey?.key.includes(protocolTexts.ticketSlot))
     return { status: 200, headers: jsonHeaders, body: new Uint8Array(0) };
   const { query } = parameters.requestOptions;
   // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
   const options = protobufRows && idempotencyKey === undefined ? { ...query.options, protobufRows } : query.options;
+  const level = parameters.readLevel;
   const requestOptions = withKey({ ...query, options, level, redirect: false } as const, idempotencyKey);
   const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;

@@ -42,8 +42,8 @@ export interface Parameters {
   /** The bytes of `q`; null without it. */
   readonly q: Uint8Array<ArrayBuffer> | null;
   readonly queue: boolean;
-  /** `read_level`: the consistency of reads on libSQL's routes, which ignore `level`. Null if invalid, which only they refuse. */
-  readonly readLevel: ReadLevel | null;
+  /** `read_level`: the consistency of reads on libSQL's routes, which ignore `level`. */
+  readonly readLevel: ReadLevel;
   readonly redirect: boolean;
   readonly retries: number;
   /** `fmt` of a query, if it is not JSON. */
@@ -239,7 +239,8 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
       load: Object.freeze({ ...shared, timeoutMs: transferTimeoutMs, options: loadOptions }),
     }),
     baton: baton.value,
-    readLevel: readLevel(values.get("read_level") || "linearizable"),
+    // 0.5.0 accepted any value here. The default is safe for a misspelled one, because it never returns stale rows.
+    readLevel: readLevel(values.get("read_level") || "linearizable") ?? "linearizable",
     compress: values.has("compress"),
     database: null,
     format: backupFormat(values.get("fmt")),

@@ -17,13 +17,13 @@ test.each([
   expect(node.asked).toMatchObject({ endpoint: "request", format, requestOptions: { level: "linearizable" } });
 });
 
-test("an invalid read_level is refused by the libSQL endpoints, and ignored by the routes that don't use it", async () => {
-  const node = new FakeNode();
+test("an unknown read_level is accepted as in 0.5.0, and libSQL's endpoints then read linearizably", async () => {
   for (const path of ["/v2/pipeline", "/v3/cursor", "/v1/execute"]) {
-    const response = await node.post(`${path}?read_level=nonsense`, json);
-    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("read_level must be")]);
+    const node = new FakeNode();
+    expect((await node.post(`${path}?read_level=nonsense`, json)).status).toBe(200);
+    expect(node.asked).toMatchObject({ requestOptions: { level: "linearizable" } });
   }
-  expect(node.calls).toEqual([]);
+  const node = new FakeNode();
   for (const path of ["/db/query?q=SELECT+1&", "/readyz?noleader&", "/v2?"])
     expect([path, (await node.get(`${path}read_level=nonsense`)).status]).toEqual([path, 200]);
 });
