@@ -100,7 +100,7 @@ export class WebhookBatches {
       let [commits, sizeBytes, endMs] = [0, 0, Number.POSITIVE_INFINITY];
       while (commits < batchCommitsMax && sizeBytes < bytesMax && !signal.aborted) {
         if (idle.signal.aborted) idle = new AbortController();
-        const item = await this.#readItem();
+        const item = await this.#readItem(signal);
         if (item === "end") {
           const waitMs = Math.min(idleMsMax, endMs - clock.monotonicMs());
           if (waitMs <= 0) break;
@@ -124,8 +124,10 @@ export class WebhookBatches {
   }
 
   /** Returns the next item, "skipped" if the next changes are filtered out or gone, or "end" if there are no more. */
-  async #readItem(): Promise<Uint8Array | "skipped" | "end"> {
+  async #readItem(signal: AbortSignal): Promise<Uint8Array | "skipped" | "end"> {
     const read = this.#reader ?? (await this.#rows.read(this.#readPosition));
+    // A read can outlast the leadership, and its result is then the next leader's to report.
+    signal.throwIfAborted();
     this.#reader = null;
     switch (read.type) {
       case "rows": {

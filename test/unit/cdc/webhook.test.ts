@@ -293,6 +293,17 @@ describe("the webhook across leader changes", () => {
     expect(begun.isBeginning).toBe(false);
   });
 
+  test("a former leader reports no gap that its abandoned read finds", async () => {
+    const read = Promise.withResolvers<{ type: "missing"; oldest: LogIndex }>();
+    cluster.rows.read = () => read.promise;
+    const webhook = cluster.start();
+    await pass(1_000);
+    cluster.elect(null);
+    read.resolve({ type: "missing", oldest: logIndex(4) });
+    await pass(1_000);
+    expect(webhook.gaps).toBe(0);
+  });
+
   test("the webhook reports a gap for changes that no node retains, and sends the rest", async () => {
     cluster.settings = { capture: { since: logIndex(0) }, webhook: { through: logIndex(1), timeMs: 0 } };
     for (let id = 1; id <= 5; id++) cluster.rows.commit(insert(items, id, "x"));
