@@ -14,7 +14,10 @@ const tickMsMax = 50;
 const leaseTicksMin = 5;
 /** A shorter tick would keep an idle node busy. */
 const commitMsMin = 5;
-/** No flag changes this, because an outbound-only replica must know what to expect from any leader. */
+/**
+ * No flag changes this, because an outbound-only replica must know what to expect from any leader. It is also the interval of keep-alives
+ * to voters, so it must stay below `idleMaxMs` in `call-client.ts`.
+ */
 const quietHeartbeatMs = 10_000;
 
 /** Converts the flags' durations to Raft ticks. */

@@ -97,7 +97,7 @@ function heartbeatTick({ commitIndex, options, log }: Server, progress: Progress
 }
 
 /**
- * Returns the tick of the next out-of-band heartbeat, or infinity if none is needed. Voters get a few even without entries in flight, so
+ * Returns the tick of the next out-of-band heartbeat, or infinity if none is needed. Voters also get them as keep-alives, so
  * that the connection stays open. Opening it takes several round trips, for which the lease leaves no time on a distant link.
  */
 function nextAheadTick({ options, log, voters }: Server, id: NodeId, progress: Progress): number {

@@ -105,8 +105,8 @@ export class Progress {
   syncingTick = Number.NEGATIVE_INFINITY;
   /** Tick of the last message to the follower. */
   sentTick: number;
-  /** Tick of the last out-of-band heartbeat, or at which the leader began to track the follower. */
-  sentAheadTick: number;
+  /** Tick of the last out-of-band heartbeat. */
+  sentAheadTick = Number.NEGATIVE_INFINITY;
   /** Tick at which the window last became non-empty. */
   inFlightSinceTick = 0;
   /** Whether an out-of-band heartbeat was sent since the last loss, so that responses may arrive out of order. */
@@ -129,7 +129,6 @@ export class Progress {
     this.nextIndex = nextIndex;
     this.contactTick = nowTick;
     this.sentTick = nowTick;
-    this.sentAheadTick = nowTick;
     this.window = new Window(options.windowMessagesMax, options.windowBytesMax);
   }
 

@@ -25,11 +25,16 @@ test("heartbeats overtake a slow transfer of entries, so that the follower start
 test("a voter gets an occasional out-of-band heartbeat although writes are quick, which keeps their connection open", () => {
   const leader = new OneServer().begin().forget();
   for (let index = 2; index < 450; index++) leader.appendOwn().persist().match(s2, index).match(s3, index).tick(1);
-  expect(leader.all("send-ahead").map(({ message }) => message.to)).toEqual([s2, s3, s2, s3]);
+  expect(leader.all("send-ahead").map(({ message }) => message.to)).toEqual([s2, s3, s2, s3, s2, s3]);
+});
+
+test("a new leader opens the connections for out-of-band heartbeats before its first write", () => {
+  const leader = new OneServer().begin().forget().tick(1);
+  expect(leader.all("send-ahead").map(({ message }) => message.to)).toEqual([s2, s3]);
 });
 
 test("a heartbeat that overtakes queued entries has prevLogIndex 0 if the leader has compacted the follower's last entry", () => {
-  const leader = new OneServer().begin().appendOwn().persist().match(s3, 2);
+  const leader = new OneServer().begin().tick(1).appendOwn().persist().match(s3, 2);
   leader.step({ type: "compacted", index: logIndex(2) });
   leader.forget().tick(3);
   expect(leader.all("send-ahead")).toMatchObject([{ message: { to: s2, prevLogIndex: 0, prevLogTerm: 0 } }]);
