@@ -50,7 +50,7 @@ export async function postFile(url: string, path: string): Promise<void> {
 }
 
 /** Returns the response to a request with a JSON body or none, however long it takes. `fetch` gives up after five minutes. */
-export async function askPatiently(method: string, url: string, json?: unknown) {
+export async function requestWithoutTimeout(method: string, url: string, json?: unknown) {
   const body = json === undefined ? null : new TextEncoder().encode(JSON.stringify(json));
   const response = await request(method, url, body, "application/json");
   return { status: response.status, text: Buffer.from(await readResponse(response, answerBytesMax)).toString() };

@@ -6,7 +6,7 @@ import { pipeline } from "node:stream/promises";
 import { expect } from "vitest";
 import { ask, handOver } from "../../support/cluster-fixture.ts";
 import { ClusterProcess, type MemberProcess } from "../../support/cluster-process.ts";
-import { askPatiently, download, execute, postFile } from "../../support/http-calls.ts";
+import { download, execute, postFile, requestWithoutTimeout } from "../../support/http-calls.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
@@ -67,7 +67,7 @@ export class LargeCluster {
 
   /** Sends a request that manages databases, and expects success. */
   async manage(role: Role, method: "POST" | "DELETE", path: string): Promise<void> {
-    const { status, text } = await askPatiently(method, `${this[role].url}${path}`);
+    const { status, text } = await requestWithoutTimeout(method, `${this[role].url}${path}`);
     expect(status, text).toBeLessThan(300);
   }
 

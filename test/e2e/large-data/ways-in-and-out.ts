@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { ask, eventually } from "../../support/cluster-fixture.ts";
-import { askPatiently, postFile } from "../../support/http-calls.ts";
+import { postFile, requestWithoutTimeout } from "../../support/http-calls.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { LargeCluster, roles } from "./large-cluster.ts";
 import { schema, selectAll } from "./large-table.ts";
@@ -153,7 +153,7 @@ function copyAndErasure(sweep: Sweep): void {
       // Every row gets the word, so the copy no longer shares its pages.
       const rewrite = "UPDATE t SET s = 'SECRET' || 'WORD' || substr(s, 11)";
       const url = `${cluster[role].url}/db/execute${cluster.search("", "copy")}`;
-      const { status, text } = await askPatiently("POST", url, [rewrite]);
+      const { status, text } = await requestWithoutTimeout("POST", url, [rewrite]);
       expect(status, text).toBe(200);
       expect(text).not.toContain(`"error"`);
       expect(await isStoredIn(cluster.leader.dir, "SECRETWORD")).toBe(true);
