@@ -294,12 +294,12 @@ describe("the webhook across leader changes", () => {
   });
 
   test("a former leader reports no gap that its abandoned read finds", async () => {
-    const read = Promise.withResolvers<{ type: "missing"; oldest: LogIndex }>();
+    const read = Promise.withResolvers<{ type: "missing"; oldest: LogIndex; newest: LogIndex }>();
     cluster.rows.read = () => read.promise;
     const webhook = cluster.start();
     await pass(1_000);
     cluster.elect(null);
-    read.resolve({ type: "missing", oldest: logIndex(4) });
+    read.resolve({ type: "missing", oldest: logIndex(4), newest: logIndex(5) });
     await pass(1_000);
     expect(webhook.gaps).toBe(0);
   });
