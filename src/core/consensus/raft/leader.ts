@@ -202,6 +202,8 @@ export function receiveAppendEntriesResponse(server: Server, message: AppendEntr
 /** Switches to `replicate`, since a successful response proves that the logs match through prevLogIndex. */
 function startReplicating(server: Server, progress: Progress, message: AppendEntriesResponse): void {
   if (progress.state === "replicate") return;
+  // A follower that is still syncing a snapshot accepts a heartbeat at the log's base. Starting there would resend what the snapshot covers.
+  if (progress.state === "snapshot" && message.matchIndex < message.prevLogIndex) return;
   const common = Math.max(message.prevLogIndex, progress.matchIndex);
   if (common >= server.log.base.index) progress.becomeReplicate(logIndex(common + 1));
 }

@@ -29,6 +29,23 @@ describe("Raft §7, snapshots", () => {
     expect(server.raft.status.peers[1]).toMatchObject({ state: "replicate", matchIndex: 5, nextIndex: 6 });
   });
 
+  test("a follower that answers a heartbeat while it installs a snapshot gets none of the entries that the snapshot covers", () => {
+    const server = refuse(compacted().appendOwn().persist().match(s2, 6), 5, 2);
+    expect(server.sent("install-snapshot")).toMatchObject([{ snapshot: { index: 6 } }]);
+    server.appendOwn().forget();
+    server.receive(s3, server.raft.currentTerm, {
+      type: "append-entries-response",
+      success: true,
+      prevLogIndex: logIndex(5),
+      matchIndex: logIndex(0),
+      hintIndex: logIndex(5),
+      hintTerm: term(2),
+      round: 0,
+    });
+    server.receive(s3, server.raft.currentTerm, { type: "install-snapshot-response", matchIndex: logIndex(6) });
+    expect(server.sent("append-entries")).toMatchObject([{ to: s3, entries: { first: 7 } }]);
+  });
+
   test("the leader offers no snapshot to a follower that has not responded", () => {
     const server = compacted().tick(3);
     expect(server.sent("install-snapshot")).toEqual([]);
