@@ -35,6 +35,7 @@ export class EdgeCluster {
   readonly givenUp: string[] = [];
   /** Bytes of log after each node's last checkpoint. */
   readonly logBytes = new Map<string, number>();
+  readonly checkpointIndexes = new Map<string, number>();
   requests = 0;
   readonly #lines: SlowLine[] = [];
   readonly #copies: RowCopies;
@@ -61,6 +62,7 @@ export class EdgeCluster {
       const name = present(sim.running, "a node's machine runs in a thread").name.replace("/main", "");
       this.safety.stepped(name, node, event, effects);
       this.logBytes.set(name, node.logBytes);
+      this.checkpointIndexes.set(name, node.checkpointIndex);
       if (event.type === "peer-sending" && node.leaderContactMs !== contactsMs.get(name))
         sim.fail(new Violation("a partial message makes no data fresh", `on ${name}`));
       contactsMs.set(name, node.leaderContactMs);

@@ -28,6 +28,8 @@ export class EdgeRun {
   readonly #databaseBytes: number;
   /** Number of followers that get an entry over a slow link. */
   readonly #slowFollowers: number;
+  /** The entry that loaded a file, which changed every page, or 0. */
+  #loadIndex = 0;
 
   constructor(sim: Simulation, inspector: Inspector) {
     this.#sim = sim;
@@ -155,8 +157,8 @@ export class EdgeRun {
     const neededBytes = file.length + this.#slowFollowers * (file.length + 2 * laterRows * rowBytes);
     return checkTransfer(cluster, neededBytes, async () => {
       const lastIndex = (): number => cluster.safety.lastIndexOf(cluster.leader.name);
-      const indexBefore = lastIndex();
-      const logged = cluster.until("the load is logged", () => lastIndex() > indexBefore);
+      this.#loadIndex = lastIndex() + 1;
+      const logged = cluster.until("the load is logged", () => lastIndex() >= this.#loadIndex);
       await Promise.all([
         cluster.post(cluster.follower, "/db/load?timeout=20s", file),
         logged.then(() => cluster.write(rewrite(laterRows))),
@@ -235,8 +237,11 @@ export class EdgeRun {
   /** Restarts the device, which needs only the pages that differ from its last checkpoint. */
   async #return(changedBytes: number): Promise<void> {
     const cluster = this.#cluster;
+    const { name } = cluster.device;
+    const predatesLoad = (cluster.checkpointIndexes.get(name) ?? 0) < this.#loadIndex;
+    const differingBytes = predatesLoad ? this.#databaseBytes : changedBytes + (cluster.logBytes.get(name) ?? 0);
     // The new connection measures the link before it carries pages.
-    const neededBytes = sampleBytes + changedBytes + (cluster.logBytes.get(cluster.device.name) ?? 0);
+    const neededBytes = sampleBytes + differingBytes;
     await checkBytes(cluster, neededBytes, async () => cluster.device.start());
     await this.#outwaitDeadConnections();
   }
