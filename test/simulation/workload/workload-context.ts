@@ -123,6 +123,7 @@ const refusals = [
   "store not ready",
   "stale read",
   "timeout waiting for fsm",
+  "timed out waiting for the leader",
   "too many requests in progress",
   "timed out enqueuing operation",
   "raft is already shutdown",
