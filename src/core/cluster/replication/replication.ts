@@ -160,8 +160,6 @@ export class Replication {
       this.committedLog.installed(entryFrames.index);
       this.rows.installed(entryFrames.index);
       this.#host.dispatch({ type: "restored", ticket });
-      // Only a checkpoint saves the snapshot's receipts.
-      this.#host.dispatch({ type: "checkpoint", request: null });
     },
   } satisfies Partial<MessageHandlers<FromEngine>>;
 
@@ -327,7 +325,7 @@ export class Replication {
         break;
       case "restore": {
         const { ticket } = effect;
-        this.#truncate(ticket, logIndex(host.node.commitIndex + 1));
+        this.#truncate(ticket, effect.truncateFrom);
         host.recent().skip(effect.snapshot.index);
         this.#sender.clearCache();
         const { shape: snapshot, image, receipts } = this.#receiver.takeSnapshot(effect.snapshot);

@@ -30,6 +30,8 @@ export class Checkpoints {
   #planned = { logBytes: 0, commitIndex: logIndex(0), upTo: logIndex(0) };
   /** True if a pinned snapshot held the last attempt back, so that unpinning retries it. */
   #isDelayedByRead = false;
+  /** True if a snapshot was installed after the running checkpoint began, so that another must follow. */
+  #isOvertaken = false;
   readonly #pins = new Map<number, LogIndex>();
   /** For each reader, the index up to which it has dropped page versions. */
   readonly #readers = new Map<number, LogIndex>();
@@ -148,6 +150,12 @@ export class Checkpoints {
     if (this.#step === "none" && this.hasChanges) this.#start(effects);
   }
 
+  /** Only a checkpoint saves a snapshot's receipts, and frees the space of the old database and log. */
+  snapshotInstalled(effects: NodeEffect[]): void {
+    this.#isOvertaken = this.running;
+    this.start(effects);
+  }
+
   /** Checkpoints everything committed so far. The result arrives as `answer-checkpoint`. */
   #request(request: RequestId, effects: NodeEffect[]): void {
     if (this.#step !== "none") {
@@ -232,6 +240,7 @@ export class Checkpoints {
     this.#isDelayedByRead = upTo < this.#commitIndex;
     if (upTo <= this.#index) return;
     this.#step = "plan";
+    this.#isOvertaken = false;
     this.#planned = { logBytes: this.#logBytes, commitIndex: this.#commitIndex, upTo };
     effects.push({ type: "plan-checkpoint", upTo });
   }
@@ -243,6 +252,7 @@ export class Checkpoints {
     this.#lateWaiters = [];
     for (const request of waiters) effects.push({ type: "answer-checkpoint", request, result });
     for (const request of late) this.#request(request, effects);
+    if (this.#isOvertaken) this.start(effects);
   }
 
   /** Releases the part of the log that neither the database file nor any reader needs. */

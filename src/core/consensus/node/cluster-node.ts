@@ -288,7 +288,7 @@ export class ClusterNode {
         return;
       case "restored":
         this.#log.restored(event);
-        this.#checkpoints.start(this.#effects);
+        this.#checkpoints.snapshotInstalled(this.#effects);
         return;
       default:
         this.#step(event);
@@ -332,7 +332,8 @@ export class ClusterNode {
   /** Handles entries that are committed and on this node's disk. */
   #readable(index: LogIndex, pagesIndex: LogIndex): void {
     const era = eraOf(this.commitTerm);
-    this.commitTerm = this.#raft.termAt(index) ?? this.commitTerm;
+    // Raft has forgotten a snapshot's term if a second snapshot has arrived during its installation.
+    this.commitTerm = this.#raft.termAt(index) ?? this.#log.snapshotTermAt(index) ?? this.commitTerm;
     this.#effects.push({ type: "commit", through: index });
     this.#checkpoints.committed(index, pagesIndex);
     // Only a checkpoint reliably tells the next start that a recovery is settled, because the commit mark may be missing.

@@ -59,8 +59,8 @@ export type NodeEffect =
   | { readonly type: "truncate"; readonly ticket: number; readonly from: LogIndex }
   /** Download this snapshot from the leader, superseding any earlier download. */
   | { readonly type: "fetch-snapshot"; readonly from: NodeId; readonly snapshot: Snapshot }
-  /** Replace the database with the downloaded snapshot, and start a new log after it. */
-  | { readonly type: "restore"; readonly ticket: number; readonly snapshot: Snapshot }
+  /** Replace the database with the downloaded snapshot, and start a new log after it. The old log is discarded from `truncateFrom` on. */
+  | { readonly type: "restore"; readonly ticket: number; readonly truncateFrom: LogIndex; readonly snapshot: Snapshot }
   /** Delete the downloaded snapshot, which is no longer needed. */
   | { readonly type: "discard-snapshot"; readonly snapshot: Snapshot }
   | {

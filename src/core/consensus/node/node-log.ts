@@ -69,6 +69,10 @@ export class NodeLog {
   /** Raft's commit index, and the prefix of it that is locally durable and therefore readable. */
   #raftCommitIndex = logIndex(0);
   #commitIndex = logIndex(0);
+  /** Index of the last snapshot that the engine was told to install. */
+  #snapshotIndex = logIndex(0);
+  /** The last snapshot that it has installed. */
+  #installed: { readonly index: LogIndex; readonly term: Term } | null = null;
   /** Uncommitted entries that changed the database. */
   readonly #uncommittedPages = new UncommittedItems<{ readonly index: LogIndex }>();
 
@@ -82,6 +86,11 @@ export class NodeLog {
 
   get lastIndex(): LogIndex {
     return this.#lastIndex;
+  }
+
+  /** Returns the term of the installed snapshot, if that ends at `index`. */
+  snapshotTermAt(index: LogIndex): Term | null {
+    return this.#installed?.index === index ? this.#installed.term : null;
   }
 
   recovered({ lastIndex, commitIndex, pagesIndex }: Recovered): void {
@@ -202,16 +211,20 @@ export class NodeLog {
 
   restore({ epoch, snapshot, thenSend }: OutputOf<"restore">): void {
     const ticket = this.#jobs.newTicket();
-    this.#cut(ticket, logIndex(this.#commitIndex + 1), epoch);
+    // An earlier snapshot may still be on its way to the disk. It is committed and will become readable, so its pages must stay.
+    const truncateFrom = logIndex(Math.max(this.#commitIndex, this.#snapshotIndex) + 1);
+    this.#cut(ticket, truncateFrom, epoch);
+    this.#snapshotIndex = snapshot.index;
     // There is no way to tell whether the snapshot contains the orphaned writes.
     this.#context.inFlight.loseOrphans(this.#context.effects);
     this.#knownIndex = snapshot.index;
     this.#jobs.add({ type: "restore", ticket, epoch, snapshot, thenSend });
-    this.#context.effects.push({ type: "restore", ticket, snapshot });
+    this.#context.effects.push({ type: "restore", ticket, truncateFrom, snapshot });
   }
 
   restored({ ticket }: EventOf<"restored">): void {
     const { epoch, snapshot, thenSend } = this.#jobs.take("restore", ticket);
+    this.#installed = snapshot;
     // Entries that Raft has truncated since came after the snapshot.
     this.#lastIndex = snapshot.index;
     if (snapshot.index > this.#raftCommitIndex) this.#raftCommitIndex = snapshot.index;

@@ -105,7 +105,7 @@ export class Progress {
   syncingTick = Number.NEGATIVE_INFINITY;
   /** Tick of the last message to the follower. */
   sentTick: number;
-  /** Tick of the last out-of-band heartbeat. */
+  /** Tick of the last out-of-band heartbeat. The initial value makes the first keep-alive due at once. */
   sentAheadTick = Number.NEGATIVE_INFINITY;
   /** Tick at which the window last became non-empty. */
   inFlightSinceTick = 0;
