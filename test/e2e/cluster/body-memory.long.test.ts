@@ -12,7 +12,10 @@ async function databaseFile(): Promise<Buffer> {
   return Buffer.from(await (await fetch(`${node.url}/db/backup`)).arrayBuffer());
 }
 
-describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", (runtime) => {
+/** An import on every route takes minutes of CPU time, and the full tier runs three other files beside this one. */
+const timeout = 900_000;
+
+describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", { timeout }, (runtime) => {
   if (runtime !== "bun")
     test("with glibc's default settings, loading a 200 MiB SQL script keeps only one copy plus freed memory", async () => {
       const [cluster, file] = [await startCluster([runtime, runtime, runtime], longRaftTimeouts), script()];
