@@ -347,6 +347,8 @@ class Run {
       await this.#settle();
       await pass(idleMs);
     }
+    // The day's snapshot may have been stored just now, and the files that it supersedes are removed only afterwards.
+    await pass(idleMs);
     await this.#judgeReplica();
     this.#replica?.judgeDailySize();
     this.#sim.coverage.hit("replica bounded after daily restarts");
