@@ -210,8 +210,9 @@ export class ReceiptCache {
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex): void {
     this.#evict(Number.POSITIVE_INFINITY);
     this.#trimmed.clear();
-    // Nothing tells when the writes without a receipt ran, and a load into an empty cache has left no mark.
-    if (base > 0) this.#evictedMs = this.#clock.monotonicMs();
+    // Nothing tells when the writes without a receipt ran, and a load into an empty cache has left no mark. Not even an
+    // empty node can vouch for earlier writes, because a backup that has them may be loaded between its offer of a ticket and the retry.
+    this.#evictedMs = this.#clock.monotonicMs();
     if (saved === null || saved.index < base || saved.index > last) {
       this.#gapEnd = this.forgottenIndex = base;
       if (base > 0) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(this.#clock.nowMs() * 1000) + aheadUsMax);

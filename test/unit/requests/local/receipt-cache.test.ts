@@ -31,6 +31,14 @@ function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number,
   return cache;
 }
 
+test("an empty node doesn't vouch for writes from before its start, which a backup may still bring", () => {
+  let monotonicMs = 5_000;
+  const cache = new ReceiptCache({ ...clock, monotonicMs: () => monotonicMs });
+  cache.restore(null, logIndex(0), logIndex(0));
+  monotonicMs += 200;
+  expect(cache.completeMs(0)).toBe(200);
+});
+
 test("the idempotency cache lets a write run again after its log entry is truncated, but not earlier writes with its key", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
