@@ -16,7 +16,7 @@ test("a checkpoint begins only after the HTTP threads have released older snapsh
     log: { settings: [] },
   };
   const options = {
-    ports: { clock: { nowMs: () => 0 } },
+    ports: { clock: { nowMs: () => 0, monotonicMs: () => 0 } },
     readers: { data: { extensions: { files: [] } } },
     readsInline: false,
     cpus: 2,
