@@ -155,6 +155,7 @@ function copyAndErasure(sweep: Sweep): void {
       const url = `${cluster[role].url}/db/execute${cluster.search("", "copy")}`;
       const { status, text } = await requestWithoutTimeout("POST", url, [rewrite]);
       expect(status, text).toBe(200);
+      expect(text).toContain("rows_affected");
       expect(text).not.toContain(`"error"`);
       expect(await isStoredIn(cluster.leader.dir, "SECRETWORD")).toBe(true);
       await cluster.manage(role, "DELETE", "/databases/copy");
