@@ -78,6 +78,7 @@ test.each<[string[], Partial<ShellSettings>]>([
   [["-url", "values-db:4005"], { hosts: ["values-db:4005"] }],
   [["-url", "a.example.com,b.example.com"], { hosts: ["a.example.com:80", "b.example.com:80"] }],
   [["-url", "db1:4005, db2:4006"], { hosts: ["db1:4005", "db2:4006"] }],
+  [["-url", "db1,db2:4001"], { hosts: ["db1:80", "db2:4001"] }],
   [["-url", "db.example.com/sql"], { hosts: ["db.example.com:80"], prefix: "/sql/" }],
   [["-url", "ada:secret@db"], { hosts: ["db:80"], user: "ada:secret" }],
   [["-url", "[::1]"], { hosts: ["[::1]:80"] }],
