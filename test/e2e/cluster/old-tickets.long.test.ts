@@ -13,13 +13,19 @@ const count = "SELECT count(*) FROM t";
 
 /** Returns a client that has written one row and paused, and the bodies of its later requests. */
 async function pausedClient({ url }: MemberProcess, database?: string) {
-  const link = { bodies: [] as string[], breaksOnce: false, isProxied: false };
+  const link = {
+    bodies: [] as string[],
+    breaksOnce: false,
+    isProxied: false,
+    /** Each handles one of the next responses before the client gets it. */
+    interceptors: [] as ((response: Response) => Promise<Response>)[],
+  };
   const root = await open({
     url,
     fetch(address, init) {
       link.bodies.push(String(init?.body));
       if (link.isProxied) return fetch(address, init).catch(() => new Response("Bad Gateway", { status: 502 }));
-      if (!link.breaksOnce) return fetch(address, init);
+      if (!link.breaksOnce) return fetch(address, init).then(link.interceptors.shift());
       link.breaksOnce = false;
       return Promise.reject(new Error("socket hang up"));
     },
@@ -98,6 +104,73 @@ test("a late copy of a write doesn't run after the write has renewed its ticket 
   const copies = link.bodies.filter((body) => body.includes(insert));
   for (const body of copies) await ask(node, "/v3/pipeline", { method: "POST", headers, body });
   expect([new Set(copies).size, await numberOf(node, count)]).toEqual([2, 1]);
+});
+
+/** Makes a write whose response is lost while its node is backed up and wiped. `afterOffer` runs before the client sees the new ticket. */
+async function writeAcrossWipe(node: MemberProcess, afterOffer: (backup: Uint8Array) => Promise<void>, query = "") {
+  const { db, link } = await pausedClient(node);
+  let backup: Uint8Array;
+  link.interceptors.push(
+    async () => {
+      backup = await backupOf(node, query);
+      await node.kill();
+      node.wipe();
+      await node.start();
+      await write(node, "CREATE TABLE ready(a)");
+      return new Response("Bad Gateway", { status: 502 });
+    },
+    async (offer) => {
+      const text = await offer.text();
+      await afterOffer(backup);
+      return new Response(text, offer);
+    },
+  );
+  return db.exec(`${schema}; ${insert}`);
+}
+
+test("a write whose response was lost runs on a node that was wiped meanwhile", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  await writeAcrossWipe(node, () => Promise.resolve());
+  expect(await numberOf(node, count)).toBe(1);
+});
+
+test.each([
+  ["/boot", "/boot", "", false],
+  ["/boot and a restart", "/boot", "", true],
+  ["a SQL dump", "/db/load", "?fmt=sql", false],
+])("a write isn't repeated if it comes back by %s while it renews its ticket", async (_, path, query, restarts) => {
+  const node = (await startCluster(["bun"])).node(1);
+  const load = async (body: Uint8Array) => {
+    await ask(node, path, { method: "POST", body });
+    if (restarts) await node.stop().then(() => node.start());
+  };
+  await expect(writeAcrossWipe(node, load, query)).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
+  expect(await numberOf(node, count)).toBe(2);
+});
+
+test("a backup doesn't overtake a renewed write that it contains", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  const [locked, unlock] = [Promise.withResolvers<Uint8Array>(), Promise.withResolvers<void>()];
+  let transaction: Promise<unknown> | undefined;
+  const written = writeAcrossWipe(node, async (backup) => {
+    const other = await open({ url: node.url });
+    onTestFinished(() => other.close());
+    transaction = other.transaction(async (tx) => {
+      await tx.execute("INSERT INTO ready VALUES(1)");
+      locked.resolve(backup);
+      await unlock.promise;
+    });
+    await locked.promise;
+  });
+  const body = await locked.promise;
+  await expect.poll(async () => (await ask(node, "/debug/vars")).text).toMatch(/"writes_delayed": ?1/);
+  const booted = ask(node, "/boot", { method: "POST", body });
+  // Nothing shows that the load is waiting, so it gets ample time to overtake the write.
+  await Promise.race([booted, later(1_000)]);
+  unlock.resolve();
+  await Promise.allSettled([transaction]);
+  await written;
+  expect([(await booted).status, await numberOf(node, count)]).toEqual([200, 2]);
 });
 
 test("through a follower, a write after a pause takes one request, and runs once after any change to its database", async () => {

@@ -8,6 +8,10 @@
  * database's receipts after it. Otherwise the leader refuses the write, and offers a new ticket for writes up to an age at which it would have
  * their receipts. Only the client knows the write's age. If the write is older, its outcome is unknown.
  *
+ * A new cluster has the receipts of all its writes, so it can renew the ticket of a write from before its own beginning. But a backup with
+ * that write may be loaded before the client returns. Such a ticket is therefore *provisional*: it has the index 0, and expires as soon as the
+ * leader may have writes without a receipt.
+ *
  * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
  */
 import { protocolTexts } from "../../base/mod.ts";
@@ -29,6 +33,7 @@ const ticketAheadUsMax = 7 * 86_400_000_000;
 const restoreMsMin = 100;
 /** Longer than any client retries a write. */
 const completeMsMax = 3_600_000;
+export const provisionalIndex = 0;
 
 export interface KeyTicket {
   readonly history: string;
@@ -72,7 +77,7 @@ export type KeyDecision =
   /** The write may have run. */
   | { readonly type: "unknown" }
   /** The write has not run if it is younger than `ageMsMax`. */
-  | { readonly type: "offer-ticket"; readonly ageMsMax: number }
+  | { readonly type: "offer-ticket"; readonly isProvisional: boolean; readonly ageMsMax: number }
   | { readonly type: "wrong-clock"; readonly advisedSeq: number };
 
 interface WriteFacts {
@@ -90,6 +95,7 @@ export interface TicketFacts extends WriteFacts {
   readonly lastIndex: number;
   /** The leader has all of the key's receipts after this index, which covers the writes of the last `completeMs`. */
   readonly forgottenIndex: number;
+  /** Infinite until the leader drops a receipt, starts from a checkpoint or snapshot, or sees a load. */
   readonly completeMs: number;
   /** Whether the write has run in any database that ever had this name. */
   readonly hasRun: boolean;
@@ -107,11 +113,16 @@ export function decideByTicket(facts: TicketFacts): KeyDecision {
   if (facts.hasRun) return { type: "unknown" };
   if (facts.seq > facts.nowUs + ticketAheadUsMax) return { type: "unknown" };
   const isOurs = ticket.history === facts.history && ticket.index <= facts.lastIndex;
-  if (isOurs && ticket.index >= facts.forgottenIndex) return { type: "accept" };
+  const isCovered = ticket.index >= facts.forgottenIndex;
+  const hasAllReceipts = facts.completeMs === Number.POSITIVE_INFINITY;
+  const isExpired = ticket.index === provisionalIndex && !hasAllReceipts;
+  if (isOurs && isCovered && !isExpired) return { type: "accept" };
   // The client doesn't know the age of a resumed write.
   if (!facts.mayOffer || ticket.isResumed) return { type: "unknown" };
-  const ageMs = facts.completeMs + (isOurs ? 0 : restoreMsMin);
-  return { type: "offer-ticket", ageMsMax: Math.floor(Math.min(ageMs, completeMsMax)) };
+  // Unless this history has lost its receipt, the write can only have come through a backup.
+  const mayHaveRunHere = isOurs && !isCovered;
+  const ageMs = facts.completeMs + (mayHaveRunHere ? 0 : restoreMsMin);
+  return { type: "offer-ticket", isProvisional: hasAllReceipts, ageMsMax: Math.floor(Math.min(ageMs, completeMsMax)) };
 }
 
 export interface ClockFacts extends WriteFacts {

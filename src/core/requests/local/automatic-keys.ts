@@ -9,6 +9,7 @@ import {
   decideByTicket,
   type KeyDecision,
   parseAutomaticKey,
+  provisionalIndex,
 } from "./automatic-key-rules.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
@@ -58,6 +59,8 @@ export class AutomaticKeys {
   members: MemberSupport = { states: { receipts: "all", "ticket-renewal": "all" }, asking: null };
   /** Whether this process began with an empty data directory, and writes or restores a backup, as every node without a volume does. */
   mayLackVolume = false;
+  /** The writes in progress that were accepted with a provisional ticket. Each promise resolves when its write has ended. */
+  readonly provisionalWrites: Set<Promise<void>> = new Set();
   readonly #host: RequestContext;
   readonly #clock: Clock;
   /** The keys with a write in progress, whose receipt may be missing yet. */
@@ -107,8 +110,10 @@ export class AutomaticKeys {
     };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#running.set(key, promise);
+    if (automatic.ticket?.index === provisionalIndex) this.provisionalWrites.add(promise);
     start(keyed, (reply) => {
       this.#running.delete(key);
+      this.provisionalWrites.delete(promise);
       if (reply === endedReply) this.#rememberEnded(key, seq);
       resolve();
       work.body = keyed.body;
@@ -160,9 +165,11 @@ export class AutomaticKeys {
     this.#endedSeqs.set(key, seq);
   }
 
-  #ticket(): string {
+  #ticket(isProvisional = false): string {
     const host = this.#host;
-    return `${host.historyAt(host.cluster.term)}${host.node.commitIndex.toString(16).padStart(14, "0")}0`;
+    // A new leader may not have committed anything yet, but the first entry of a log is never a write.
+    const index = isProvisional ? provisionalIndex : Math.max(host.node.commitIndex, 1);
+    return `${host.historyAt(host.cluster.term)}${index.toString(16).padStart(14, "0")}0`;
   }
 
   /** `seq` is for a leader of 0.3.0 that takes over, which expects the time. A ticket `lasts` if any later leader would renew it. */
@@ -180,7 +187,9 @@ export class AutomaticKeys {
       case "unknown":
         return unknownWrite();
       case "offer-ticket":
-        return unknownWrite(` (ticket ${this.#ticket()} is for writes younger than ${decision.ageMsMax} ms)`);
+        return unknownWrite(
+          ` (ticket ${this.#ticket(decision.isProvisional)} is for writes younger than ${decision.ageMsMax} ms)`,
+        );
       case "wrong-clock": {
         const message = `${protocolTexts.wrongClock}${decision.advisedSeq} for this idempotency key, found ${seq}`;
         return refusal("IDEMPOTENCY_SEQ_STALE", message);

@@ -1,6 +1,7 @@
 import { present } from "../../base/mod.ts";
 import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
+import type { AutomaticKeys } from "./automatic-keys.ts";
 import { type LoadCaller, NamedLoads, type StatementRunner } from "./named-loads.ts";
 import type { RequestContext } from "./request-context.ts";
 import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
@@ -18,12 +19,14 @@ interface DatabaseDuties {
 /** Replaces databases by uploaded SQLite files. A file is verified first, and installed once running long writes have ended. */
 export class FileLoads {
   readonly #host: RequestContext;
+  readonly #keys: AutomaticKeys;
   readonly named: NamedLoads;
   /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
 
-  constructor(host: RequestContext, local: StatementRunner, entropy: Entropy) {
+  constructor(host: RequestContext, local: StatementRunner, keys: AutomaticKeys, entropy: Entropy) {
     this.#host = host;
+    this.#keys = keys;
     this.named = new NamedLoads(local, this, host.writeLock, entropy);
   }
 
@@ -59,8 +62,15 @@ export class FileLoads {
     return end;
   }
 
-  afterWrites(caller: LoadCaller | undefined, database?: string): Promise<void> {
-    return new Promise((resolve) => {
+  /** Waits for the writes that a file must not overtake: those that it may already contain, and long ones. */
+  async afterWrites(caller: LoadCaller | undefined, database?: string): Promise<void> {
+    this.#host.recent.receipts.loadBegins();
+    const { provisionalWrites } = this.#keys;
+    if (provisionalWrites.size > 0) {
+      caller?.onWait?.();
+      await Promise.all(provisionalWrites);
+    }
+    await new Promise<void>((resolve) => {
       if (this.#host.longWrites.after(database, () => resolve()).isWaiting) caller?.onWait?.();
     });
   }

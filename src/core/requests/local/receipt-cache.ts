@@ -125,6 +125,11 @@ export class ReceiptCache {
     return this.#clock.monotonicMs() - (isTrimmed ? Math.max(this.#evictedMs, this.#trimmedMs) : this.#evictedMs);
   }
 
+  /** Stops vouching for writes of any age. The load's own entry would be too late for a write that queues behind it. */
+  loadBegins(): void {
+    if (this.#evictedMs === Number.NEGATIVE_INFINITY) this.#evictedMs = this.#clock.monotonicMs();
+  }
+
   /** Declares that all writes so far ran before a monotonic time. */
   backdate(beforeMs: number): void {
     this.#evictedMs = Math.min(this.#evictedMs, beforeMs);
@@ -210,9 +215,8 @@ export class ReceiptCache {
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex): void {
     this.#evict(Number.POSITIVE_INFINITY);
     this.#trimmed.clear();
-    // Nothing tells when the writes without a receipt ran, and a load into an empty cache has left no mark. Not even an
-    // empty node can vouch for earlier writes, because a backup that has them may be loaded between its offer of a ticket and the retry.
-    this.#evictedMs = this.#clock.monotonicMs();
+    // Nothing tells when the writes without a receipt ran, and a load into an empty cache has left no mark.
+    if (base > 0) this.#evictedMs = this.#clock.monotonicMs();
     if (saved === null || saved.index < base || saved.index > last) {
       this.#gapEnd = this.forgottenIndex = base;
       if (base > 0) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(this.#clock.nowMs() * 1000) + aheadUsMax);

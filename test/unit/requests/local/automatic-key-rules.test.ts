@@ -12,6 +12,7 @@ import {
 
 const ticket = { history: "0000000a", index: 16, isResumed: false };
 const resumed = { ...ticket, isResumed: true };
+const provisional = { ...ticket, index: 0 };
 const ticketText = "0000000a00000000000010";
 const slot = `0:quolite-at-0000000000000004${"b".repeat(16)}`;
 
@@ -32,7 +33,11 @@ test("a key without the prefix or a number is not automatic", () => {
 
 const accept: KeyDecision = { type: "accept" };
 const unknown: KeyDecision = { type: "unknown" };
-const offer = (ageMsMax: number): KeyDecision => ({ type: "offer-ticket", ageMsMax });
+const offer = (ageMsMax: number, isProvisional = false): KeyDecision => ({
+  type: "offer-ticket",
+  isProvisional,
+  ageMsMax,
+});
 const advise = (advisedSeq: number): KeyDecision => ({ type: "wrong-clock", advisedSeq });
 
 const write = { seq: 1_000, nowUs: 1_000, isRepeated: false };
@@ -59,7 +64,10 @@ test.each<[string, Partial<TicketFacts>, KeyDecision]>([
   ["forgotten receipts in a resumed call", { forgottenIndex: 17, ticket: resumed }, unknown],
   ["a ticket of another history", { history: "other" }, offer(600)],
   ["a ticket beyond the log", { lastIndex: 15 }, offer(600)],
-  ["a new leader that has forgotten nothing", { history: "other", completeMs: Infinity }, offer(3_600_000)],
+  ["a new leader that has forgotten nothing", { history: "other", completeMs: Infinity }, offer(3_600_000, true)],
+  ["a provisional ticket", { ticket: provisional, forgottenIndex: 0, completeMs: Infinity }, accept],
+  ["a provisional ticket after a load", { ticket: provisional, forgottenIndex: 0 }, offer(600)],
+  ["a provisional ticket and forgotten receipts", { ticket: provisional }, offer(500)],
 ])("judges a write with %s", (_, facts, expected) => {
   expect(decideByTicket({ ...ticketed, ...facts })).toEqual(expected);
 });

@@ -31,10 +31,12 @@ function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number,
   return cache;
 }
 
-test("an empty node doesn't vouch for writes from before its start, which a backup may still bring", () => {
+test("an empty node vouches for writes of any age until a load begins", () => {
   let monotonicMs = 5_000;
   const cache = new ReceiptCache({ ...clock, monotonicMs: () => monotonicMs });
   cache.restore(null, logIndex(0), logIndex(0));
+  expect(cache.completeMs(0)).toBe(Infinity);
+  cache.loadBegins();
   monotonicMs += 200;
   expect(cache.completeMs(0)).toBe(200);
 });
