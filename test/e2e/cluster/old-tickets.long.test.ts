@@ -17,15 +17,20 @@ async function pausedClient({ url }: MemberProcess, database?: string) {
     bodies: [] as string[],
     breaksOnce: false,
     isProxied: false,
-    /** Each handles one of the next responses before the client gets it. */
+    /** Keeps the client waiting for a delayed response, whatever happens to the node. */
+    answersProbes: false,
+    /** Each handles one of the next responses to `insert` before the client gets it. */
     interceptors: [] as ((response: Response) => Promise<Response>)[],
   };
   const root = await open({
     url,
     fetch(address, init) {
-      link.bodies.push(String(init?.body));
+      if (link.answersProbes && String(address).endsWith("/v3")) return Promise.resolve(new Response("Hrana"));
+      const body = String(init?.body);
+      const interceptor = body.includes(insert) ? link.interceptors.shift() : undefined;
+      link.bodies.push(body);
       if (link.isProxied) return fetch(address, init).catch(() => new Response("Bad Gateway", { status: 502 }));
-      if (!link.breaksOnce) return fetch(address, init).then(link.interceptors.shift());
+      if (!link.breaksOnce) return fetch(address, init).then(interceptor);
       link.breaksOnce = false;
       return Promise.reject(new Error("socket hang up"));
     },
@@ -110,6 +115,7 @@ test("a late copy of a write doesn't run after the write has renewed its ticket 
 async function writeAcrossWipe(node: MemberProcess, afterOffer: (backup: Uint8Array) => Promise<void>, query = "") {
   const { db, link } = await pausedClient(node);
   let backup: Uint8Array;
+  link.answersProbes = true;
   link.interceptors.push(
     async () => {
       backup = await backupOf(node, query);
