@@ -180,7 +180,8 @@ describe("a cluster with -http-db-domain and -tx-immediate", () => {
   });
 
   test("a redirect to the leader keeps the database of the host name", async () => {
-    const { location } = await send(node, "/db/execute?redirect", ["DELETE FROM here"], { host: "acme.db.test" });
+    const follower = await shared.cluster.follower();
+    const { location } = await send(follower, "/db/execute?redirect", ["DELETE FROM here"], { host: "acme.db.test" });
     expect(location).toMatch(/\/db\/execute\?redirect&db=acme$/);
   });
 
