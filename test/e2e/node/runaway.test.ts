@@ -129,12 +129,16 @@ test("a stalled write shows in the log, /metrics and /readyz until its client di
 test("dumping a named database and checking a loaded file time out if its schema has a stuck expression", async () => {
   const [runtime = "node"] = runtimesFor("node");
   const { url } = await startNode(runtime);
-  await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });
+  const limitTo = (timeoutMs: number) =>
+    fetch(`${url}/databases/slow`, { method: "PATCH", body: `{"limits": {"timeout_ms": ${timeoutMs}}}` });
+  await fetch(`${url}/databases/slow`, { method: "POST" });
   const view = `CREATE VIEW v(a) AS ${stuckQueries.instr}`;
   await post(url, "/db/execute?db=slow", [view, "CREATE VIRTUAL TABLE f USING fts5(a, content=v, content_rowid=a)"]);
+  await limitTo(100);
   const dump = await fetch(`${url}/db/backup?db=slow&fmt=sql`);
   expect(`${dump.status} ${await dump.text()}`).toMatch(/^500 .*virtual table "f" took longer than.*timeout_ms/);
 
+  await limitTo(30_000);
   const column = `b AS (${stuckQueries.instr.replace("SELECT ", "").replace("'a'", "a")}) NULL NULL`;
   const schema = ["CREATE TABLE t(a)", "INSERT INTO t VALUES('a')", `ALTER TABLE t ADD ${column}`];
   await post(url, "/db/execute?db=slow", schema);
