@@ -142,6 +142,7 @@ test("dumping a named database and checking a loaded file time out if its schema
   const column = `b AS (${stuckQueries.instr.replace("SELECT ", "").replace("'a'", "a")}) NULL NULL`;
   const schema = ["CREATE TABLE t(a)", "INSERT INTO t VALUES('a')", `ALTER TABLE t ADD ${column}`];
   await post(url, "/db/execute?db=slow", schema);
+  await limitTo(100);
   // SQLite's check computes a generated column only if it is NOT NULL.
   const body = Buffer.from(await (await fetch(`${url}/db/backup?db=slow`)).arrayBuffer());
   body.write("NOT  NULL", body.indexOf("NULL NULL"));
