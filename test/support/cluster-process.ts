@@ -134,9 +134,9 @@ export class MemberProcess {
   }
 
   /** Returns null if the node does not answer or its store is not open yet. */
-  async view(): Promise<NodeView | null> {
+  async view(timeoutMs = 20_000): Promise<NodeView | null> {
     try {
-      const response = await fetch(`${this.url}/status`, { signal: AbortSignal.timeout(2_000) });
+      const response = await fetch(`${this.url}/status`, { signal: AbortSignal.timeout(timeoutMs) });
       const { store } = JSON.parse(await response.text());
       if (store.raft === undefined) return null;
       const { state, term, commit_index: commitIndex } = store.raft;
@@ -227,7 +227,7 @@ export class ClusterProcess {
     let views: readonly (NodeView | null)[] = [];
     while (performance.now() < sinceMs + agreementTimeoutMs) {
       const asked = among();
-      views = await Promise.all(asked.map((node) => node.view()));
+      views = await Promise.all(asked.map((node) => node.view(2_000)));
       const name = views[0]?.leader ?? "";
       const index = asked.findIndex(({ id }) => id === name);
       const leader = asked[index];
