@@ -258,7 +258,7 @@ const isUrlOption = (word: string, next: string | undefined): boolean =>
 const addressStarts = {
   scheme: /^\w+:\/\//,
   login: /^[\w.%-]+:\S*@/,
-  hostAndPort: /^\w[\w.@,-]*:\d+(?:$|[,/])/,
+  hostAndPort: /^\w[\w.@,-]*(?<![,-]):\d+(?:$|[,/])/,
   domain: /^\w[\w.@,-]*\.[a-zA-Z]+(?:$|[,/])/,
   ipAddress: /^\d+\.|^\[/,
 } as const;

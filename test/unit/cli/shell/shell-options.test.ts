@@ -90,7 +90,7 @@ test.each<[string[], Partial<ShellSettings>]>([
   });
 });
 
-test.each(["VACUUM", "VALUES(1.5)", "SELECT-1.5", "SELECT'a:1'", ".tables"])(
+test.each(["VACUUM", "VALUES(1.5)", "SELECT-1.5", "SELECT-1,:1", "SELECT-:1", "SELECT'a:1'", ".tables"])(
   "quolite sql -url %s runs it as the user rl",
   (line) => {
     expect(readShellOptions(["-url", line], undefined, false)).toMatchObject({
