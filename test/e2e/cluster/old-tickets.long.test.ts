@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { ask, later, numberOf, startCluster, write } from "../../support/cluster-fixture.ts";
+import { ask, eventually, later, numberOf, startCluster, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { open } from "../../support/packaged-library.ts";
 
@@ -19,20 +19,23 @@ async function pausedClient({ url }: MemberProcess, database?: string) {
     isProxied: false,
     /** Keeps the client waiting for a delayed response, whatever happens to the node. */
     answersProbes: false,
+    /** Holds up `insert` on its way to the node. */
+    beforeInsert: null as (() => Promise<void>) | null,
     /** Each handles one of the next responses to `insert` before the client gets it. */
     interceptors: [] as ((response: Response) => Promise<Response>)[],
   };
   const root = await open({
     url,
-    fetch(address, init) {
-      if (link.answersProbes && String(address).endsWith("/v3")) return Promise.resolve(new Response("Hrana"));
+    async fetch(address, init) {
+      if (link.answersProbes && String(address).endsWith("/v3")) return new Response("Hrana");
       const body = String(init?.body);
       const interceptor = body.includes(insert) ? link.interceptors.shift() : undefined;
       link.bodies.push(body);
+      if (body.includes(insert)) await link.beforeInsert?.();
       if (link.isProxied) return fetch(address, init).catch(() => new Response("Bad Gateway", { status: 502 }));
       if (!link.breaksOnce) return fetch(address, init).then(interceptor);
       link.breaksOnce = false;
-      return Promise.reject(new Error("socket hang up"));
+      throw new Error("socket hang up");
     },
   });
   onTestFinished(() => root.close());
@@ -140,6 +143,41 @@ test("a write whose response was lost runs on a node that was wiped meanwhile", 
   expect(await numberOf(node, count)).toBe(1);
 });
 
+/** Events that can't bring a write into the default database. */
+const harmlessEvents: Record<string, (node: MemberProcess, backup: Uint8Array) => Promise<void>> = {
+  "a restart": (node) => node.stop().then(() => node.start()),
+  async "a tenant's load"(node, body) {
+    await ask(node, "/databases/acme", { method: "POST" });
+    await ask(node, "/db/load?db=acme", { method: "POST", body });
+    expect(await numberOf(node, count, "?db=acme")).toBe(2);
+  },
+};
+
+test.each(Object.entries(harmlessEvents))("a write that renews its ticket runs in spite of %s", async (_, event) => {
+  const node = (await startCluster(["bun"])).node(1);
+  await writeAcrossWipe(node, (backup) => event(node, backup));
+  expect(await numberOf(node, count)).toBe(1);
+});
+
+test("the client's next write reuses the renewed ticket, and runs in spite of /boot and a restart", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  const { db, link } = await pausedClient(node);
+  const body = await backupOf(node);
+  await node.kill();
+  node.wipe();
+  await node.start();
+  await db.exec(schema);
+  link.answersProbes = true;
+  link.beforeInsert = async () => {
+    link.beforeInsert = null;
+    await ask(node, "/boot", { method: "POST", body });
+    await node.stop();
+    await node.start();
+  };
+  await db.execute(insert);
+  expect(await numberOf(node, count)).toBe(2);
+});
+
 test.each([
   ["/boot", "/boot", "", false],
   ["/boot and a restart", "/boot", "", true],
@@ -154,27 +192,50 @@ test.each([
   expect(await numberOf(node, count)).toBe(2);
 });
 
+/** Opens a transaction that delays all other writes. Returns the function that ends it. */
+async function lockWrites(node: MemberProcess) {
+  const db = await open({ url: node.url });
+  onTestFinished(() => db.close());
+  const [locked, unlock] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const transaction = db.transaction(async (tx) => {
+    await tx.execute("INSERT INTO ready VALUES(1)");
+    locked.resolve();
+    await unlock.promise;
+  });
+  await locked.promise;
+  return async () => {
+    unlock.resolve();
+    await Promise.allSettled([transaction]);
+  };
+}
+
+const untilWriteIsDelayed = (node: MemberProcess) =>
+  eventually(async () => expect((await ask(node, "/debug/vars")).text).toMatch(/"writes_delayed": ?1/));
+
+test("a renewed write doesn't queue behind a SQL dump that contains it", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  let finishLoad: (() => Promise<unknown>) | undefined;
+  const beginLoad = async (body: Uint8Array) => {
+    const unlock = await lockWrites(node);
+    const loaded = ask(node, "/db/load", { method: "POST", body });
+    finishLoad = () => unlock().then(() => loaded);
+    await untilWriteIsDelayed(node);
+  };
+  await expect(writeAcrossWipe(node, beginLoad, "?fmt=sql")).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
+  await finishLoad?.();
+  expect(await numberOf(node, count)).toBe(2);
+});
+
 test("a backup doesn't overtake a renewed write that it contains", async () => {
   const node = (await startCluster(["bun"])).node(1);
-  const [locked, unlock] = [Promise.withResolvers<Uint8Array>(), Promise.withResolvers<void>()];
-  let transaction: Promise<unknown> | undefined;
-  const written = writeAcrossWipe(node, async (backup) => {
-    const other = await open({ url: node.url });
-    onTestFinished(() => other.close());
-    transaction = other.transaction(async (tx) => {
-      await tx.execute("INSERT INTO ready VALUES(1)");
-      locked.resolve(backup);
-      await unlock.promise;
-    });
-    await locked.promise;
-  });
-  const body = await locked.promise;
-  await expect.poll(async () => (await ask(node, "/debug/vars")).text).toMatch(/"writes_delayed": ?1/);
+  const locked = Promise.withResolvers<{ body: Uint8Array; unlock: () => Promise<void> }>();
+  const written = writeAcrossWipe(node, async (body) => locked.resolve({ body, unlock: await lockWrites(node) }));
+  const { body, unlock } = await locked.promise;
+  await untilWriteIsDelayed(node);
   const booted = ask(node, "/boot", { method: "POST", body });
   // Nothing shows that the load is waiting, so it gets ample time to overtake the write.
   await Promise.race([booted, later(1_000)]);
-  unlock.resolve();
-  await Promise.allSettled([transaction]);
+  await unlock();
   await written;
   expect([(await booted).status, await numberOf(node, count)]).toEqual([200, 2]);
 });

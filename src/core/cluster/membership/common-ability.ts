@@ -14,6 +14,7 @@ const wanted = [
   "split-differences",
   "receipts",
   "ticket-renewal",
+  "provisional-tickets",
   "vector-indexes",
 ] as const satisfies readonly Ability[];
 type Wanted = (typeof wanted)[number];
@@ -53,6 +54,7 @@ export class CommonAbility {
     "split-differences": "unknown",
     receipts: "unknown",
     "ticket-renewal": "unknown",
+    "provisional-tickets": "unknown",
     "vector-indexes": "unknown",
   };
   readonly #node: AskingNode;

@@ -14,6 +14,7 @@ import type { NodeAddress } from "./calls.ts";
  * - `vector-indexes`: can write to a table with a vector index.
  * - `extend`: accepts the frame of that name.
  * - `split-differences`: stores and receives page deltas in transactions of several entries.
+ * - `provisional-tickets`: reads key tickets that carry the fingerprint of a write.
  * - `tunnels`: accepts the tunnels of outbound-only replicas.
  * - `table-rules`: accepts tokens that are limited to tables and actions.
  */
@@ -30,6 +31,7 @@ const known = [
   "vector-indexes",
   "extend",
   "split-differences",
+  "provisional-tickets",
   "tunnels",
   "table-rules",
 ] as const;

@@ -9,8 +9,8 @@
  * their receipts. Only the client knows the write's age. If the write is older, its outcome is unknown.
  *
  * A new cluster has the receipts of all its writes, so it can renew the ticket of a write from before its own beginning. But a backup with
- * that write may be loaded before the client returns. Such a ticket is therefore *provisional*: it has the index 0, and expires as soon as the
- * leader may have writes without a receipt.
+ * that write may be loaded before the client returns. For that write the ticket is therefore *provisional*: it expires with a load into the
+ * write's database. The client reuses the ticket for later writes, for which it must stay valid, so it carries a fingerprint of the write.
  *
  * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
  */
@@ -33,13 +33,17 @@ const ticketAheadUsMax = 7 * 86_400_000_000;
 const restoreMsMin = 100;
 /** Longer than any client retries a write. */
 const completeMsMax = 3_600_000;
-export const provisionalIndex = 0;
+/** A provisional ticket shares the 14 digits of its index with a fingerprint. That begins with an `f`, which no real index does. */
+const fingerprintLength = 6;
+const provisionalIndexMax = 0xffff_ffff;
 
 export interface KeyTicket {
   readonly history: string;
   readonly index: number;
   /** Whether the application is repeating a call with the key from its error. */
   readonly isResumed: boolean;
+  /** Whether a new cluster offered the ticket to this very write. */
+  readonly isProvisional: boolean;
 }
 
 export interface AutomaticKey {
@@ -48,6 +52,8 @@ export interface AutomaticKey {
   /** Combined with a database's scope, this names the key's receipt. Each try of a lease's grant gets the next odd number. */
   readonly id: bigint;
   readonly seq: number;
+  /** The key's random part, in hexadecimal. */
+  readonly random: string;
   /** Null for a client of 0.3.0. */
   readonly ticket: KeyTicket | null;
   /** Whether the client understands the offer of a new ticket. */
@@ -55,16 +61,39 @@ export interface AutomaticKey {
   readonly isTicketRequest: boolean;
 }
 
+type WriteIdentity = Pick<AutomaticKey, "random" | "seq">;
+
+const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, "0");
+
+/** One in a million other writes has the same fingerprint, and is then judged as strictly. */
+function fingerprintOf({ random, seq }: WriteIdentity): string {
+  const prime = 999_983;
+  return `f${hex((Number.parseInt(random.slice(0, 8), 16) + (seq % prime)) % prime, fingerprintLength - 1)}`;
+}
+
+export const formatTicket = (history: string, index: number): string => `${history}${hex(index, 14)}0`;
+
+/** An index that doesn't fit is lowered, which is always safe. */
+export const formatProvisionalTicket = (history: string, index: number, write: WriteIdentity): string =>
+  `${history}${fingerprintOf(write)}${hex(Math.min(index, provisionalIndexMax), 8)}0`;
+
+function parseTicketIndex(digits: string, write: WriteIdentity): Pick<KeyTicket, "index" | "isProvisional"> {
+  if (!digits.startsWith("f")) return { index: Number.parseInt(digits, 16), isProvisional: false };
+  const index = Number.parseInt(digits.slice(fingerprintLength), 16);
+  return { index, isProvisional: digits.startsWith(fingerprintOf(write)) };
+}
+
 /** Returns null for a key that the application has chosen. */
 export function parseAutomaticKey({ key, seq }: IdempotencyKey): AutomaticKey | null {
   const [, random, history = "", index, resumed, tries = 0] = keyPattern.exec(key) ?? [];
   if (random === undefined || seq === null) return null;
   const isResumed = resumed === "1";
-  const ticket = index === undefined ? null : { history, index: Number.parseInt(index, 16), isResumed };
+  const ticket = index === undefined ? null : { history, isResumed, ...parseTicketIndex(index, { random, seq }) };
   return {
     text: isResumed ? key.replace(/1$/, "0") : key,
     id: BigInt.asUintN(64, (BigInt(`0x${random}`) | 1n) + 2n * BigInt(tries)),
     seq,
+    random,
     ticket,
     canRenew: key.startsWith(protocolTexts.renewalMark, markOffset),
     isTicketRequest: ticket !== null && random === ticketRequest,
@@ -95,8 +124,12 @@ export interface TicketFacts extends WriteFacts {
   readonly lastIndex: number;
   /** The leader has all of the key's receipts after this index, which covers the writes of the last `completeMs`. */
   readonly forgottenIndex: number;
-  /** Infinite until the leader drops a receipt, starts from a checkpoint or snapshot, or sees a load. */
+  /** Infinite in a new cluster: until the leader drops a receipt, starts from a checkpoint or snapshot, or logs a load. */
   readonly completeMs: number;
+  /** How long a load into the write's database has been running, or null if there is none. */
+  readonly loadingMs: number | null;
+  /** Whether the ticket is provisional, and a load into the write's database was logged after it. */
+  readonly isExpired: boolean;
   /** Whether the write has run in any database that ever had this name. */
   readonly hasRun: boolean;
   /** Whether the call is resumed, a load has come after its ticket, and the write has not run since. */
@@ -112,17 +145,23 @@ export function decideByTicket(facts: TicketFacts): KeyDecision {
   if (facts.isRepeated) return { type: "accept" };
   if (facts.hasRun) return { type: "unknown" };
   if (facts.seq > facts.nowUs + ticketAheadUsMax) return { type: "unknown" };
+  if (facts.isExpired || (ticket.isProvisional && facts.loadingMs !== null)) return { type: "unknown" };
   const isOurs = ticket.history === facts.history && ticket.index <= facts.lastIndex;
-  const isCovered = ticket.index >= facts.forgottenIndex;
-  const hasAllReceipts = facts.completeMs === Number.POSITIVE_INFINITY;
-  const isExpired = ticket.index === provisionalIndex && !hasAllReceipts;
-  if (isOurs && isCovered && !isExpired) return { type: "accept" };
+  if (isOurs && ticket.index >= facts.forgottenIndex) return { type: "accept" };
   // The client doesn't know the age of a resumed write.
   if (!facts.mayOffer || ticket.isResumed) return { type: "unknown" };
-  // Unless this history has lost its receipt, the write can only have come through a backup.
-  const mayHaveRunHere = isOurs && !isCovered;
-  const ageMs = facts.completeMs + (mayHaveRunHere ? 0 : restoreMsMin);
-  return { type: "offer-ticket", isProvisional: hasAllReceipts, ageMsMax: Math.floor(Math.min(ageMs, completeMsMax)) };
+  return offerTicket(facts, isOurs ? 0 : restoreMsMin);
+}
+
+function offerTicket({ completeMs, loadingMs }: TicketFacts, marginMs: number): KeyDecision {
+  // A new cluster can vouch for a write of any age, unless a running load may bring it.
+  const knownMs = completeMs === Number.POSITIVE_INFINITY ? loadingMs : completeMs;
+  if (knownMs === null) return { type: "offer-ticket", isProvisional: true, ageMsMax: completeMsMax };
+  return {
+    type: "offer-ticket",
+    isProvisional: false,
+    ageMsMax: Math.floor(Math.min(knownMs + marginMs, completeMsMax)),
+  };
 }
 
 export interface ClockFacts extends WriteFacts {

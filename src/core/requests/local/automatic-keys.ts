@@ -7,17 +7,21 @@ import {
   type AutomaticKey,
   decideByClock,
   decideByTicket,
+  formatProvisionalTicket,
+  formatTicket,
   type KeyDecision,
   parseAutomaticKey,
-  provisionalIndex,
 } from "./automatic-key-rules.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
 import type { NodeWork } from "./request-routing.ts";
+import { RunningLoads } from "./running-loads.ts";
 
-/** Whether the members look for automatic keys in the log, and whether they renew tickets. */
+/** Whether the members look for automatic keys in the log, renew tickets, and read provisional ones. */
 export interface MemberSupport {
-  readonly states: Readonly<Record<"receipts" | "ticket-renewal", "all" | "not-all" | "unknown">>;
+  readonly states: Readonly<
+    Record<"receipts" | "ticket-renewal" | "provisional-tickets", "all" | "not-all" | "unknown">
+  >;
   /** Resolves when all members have been asked once. Null if they have. */
   readonly asking: Promise<unknown> | null;
 }
@@ -27,6 +31,7 @@ type Start = (work: NodeWork, ended: Ended) => void;
 
 /** What the leader's receipts say about a write. */
 interface ReceiptSearch {
+  readonly database: string;
   readonly scope: bigint;
   /** The automatic key's ID in that scope. */
   readonly key: bigint;
@@ -56,21 +61,31 @@ export const onlyReading = (work: NodeWork): NodeWork => ({
  */
 export class AutomaticKeys {
   /** Set once the node is fully constructed. Until all members have the ability, the keys are stored like explicit ones. */
-  members: MemberSupport = { states: { receipts: "all", "ticket-renewal": "all" }, asking: null };
+  members: MemberSupport = {
+    states: { receipts: "all", "ticket-renewal": "all", "provisional-tickets": "all" },
+    asking: null,
+  };
   /** Whether this process began with an empty data directory, and writes or restores a backup, as every node without a volume does. */
   mayLackVolume = false;
-  /** The writes in progress that were accepted with a provisional ticket. Each promise resolves when its write has ended. */
-  readonly provisionalWrites: Set<Promise<void>> = new Set();
+  readonly loads: RunningLoads;
   readonly #host: RequestContext;
   readonly #clock: Clock;
   /** The keys with a write in progress, whose receipt may be missing yet. */
   readonly #running = new Map<bigint, Promise<void>>();
+  /** The database of each of those writes that has a provisional ticket. */
+  readonly #provisional = new Map<Promise<void>, string>();
   /** Writes that an administrator has ended. Their clients send them again if the reply gets lost. */
   readonly #endedSeqs = new Map<bigint, number>();
 
   constructor(host: RequestContext, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
+    this.loads = new RunningLoads(clock);
+  }
+
+  /** Returns the ends of the writes that were accepted with a provisional ticket, in one database or in all. */
+  provisionalWrites(database?: string): readonly Promise<void>[] {
+    return [...this.#provisional].filter(([, own]) => database === undefined || own === database).map(([end]) => end);
   }
 
   /** Calls `start` with the request as the writer needs it, or `ended` with a refusal. */
@@ -92,9 +107,9 @@ export class AutomaticKeys {
     const { record, forgottenIndex } = host.recent.receipts.lookUp(key, scope);
     const isRepeated = record !== undefined && isOfWrite(record) && rankOf(record) >= seq;
     if (!isRepeated && this.#endedSeqs.get(key) === seq) return void ended(endedReply);
-    const search = { scope, key, hasRecord: record !== undefined, isRepeated, forgottenIndex };
+    const search = { database, scope, key, hasRecord: record !== undefined, isRepeated, forgottenIndex };
     const decision = this.#decide(automatic, search, isLogged);
-    if (decision.type !== "accept") return void ended(this.#refusalOf(decision, seq));
+    if (decision.type !== "accept") return void ended(this.#refusalOf(decision, automatic));
 
     const { term } = host.cluster;
     const judged = {
@@ -110,10 +125,10 @@ export class AutomaticKeys {
     };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#running.set(key, promise);
-    if (automatic.ticket?.index === provisionalIndex) this.provisionalWrites.add(promise);
+    if (automatic.ticket?.isProvisional) this.#provisional.set(promise, database);
     start(keyed, (reply) => {
       this.#running.delete(key);
-      this.provisionalWrites.delete(promise);
+      this.#provisional.delete(promise);
       if (reply === endedReply) this.#rememberEnded(key, seq);
       resolve();
       work.body = keyed.body;
@@ -124,18 +139,18 @@ export class AutomaticKeys {
   /** Resolves when the members have been asked whether they know receipts. Null if there is no need to wait for that. */
   get #pendingSupport(): Promise<unknown> | null {
     const { members } = this;
-    return members.states.receipts === "unknown" && this.#host.recent.receipts.isEmpty ? members.asking : null;
+    return members.states.receipts === "unknown" && !this.#host.recent.receipts.hasReceipts ? members.asking : null;
   }
 
   get #logsReceipts(): boolean {
     const state = this.members.states.receipts;
     // A member that does not answer had the ability if any leader has written a receipt.
-    return state === "all" || (state === "unknown" && !this.#host.recent.receipts.isEmpty);
+    return state === "all" || (state === "unknown" && this.#host.recent.receipts.hasReceipts);
   }
 
   /** Gathers the facts for the rule that applies to the key. */
   #decide({ seq, ticket, canRenew }: AutomaticKey, search: ReceiptSearch, isLogged: boolean): KeyDecision {
-    const { scope, key, hasRecord, isRepeated, forgottenIndex } = search;
+    const { database, scope, key, hasRecord, isRepeated, forgottenIndex } = search;
     const host = this.#host;
     const { receipts } = host.recent;
     const nowUs = Math.floor(this.#clock.nowMs() * 1000);
@@ -143,7 +158,10 @@ export class AutomaticKeys {
       const hasNewestReceipt = hasRecord && forgottenIndex === 0;
       return decideByClock({ seq, nowUs, isRepeated, forgottenSeq: receipts.forgottenSeq, hasNewestReceipt });
     }
-    const loadIndex = ticket.isResumed ? receipts.lastLoad(scope) : 0;
+    const loadIndex = ticket.isResumed || ticket.isProvisional ? receipts.lastLoad(scope) : 0;
+    const isLoadedSince = ticket.index < loadIndex;
+    // A load from before the first receipt can't have moved or undone a write of this history.
+    const mayBeHidden = ticket.isResumed && isLoadedSince && receipts.firstReceiptIndex <= loadIndex;
     return decideByTicket({
       seq,
       nowUs,
@@ -154,7 +172,9 @@ export class AutomaticKeys {
       forgottenIndex,
       completeMs: receipts.completeMs(forgottenIndex),
       hasRun: receipts.hasRun(key, seq),
-      isHiddenByLoad: ticket.index < loadIndex && !receipts.hasRun(key, seq, loadIndex),
+      loadingMs: this.loads.ageMs(database),
+      isExpired: ticket.isProvisional && isLoadedSince,
+      isHiddenByLoad: mayBeHidden && !receipts.hasRun(key, seq, loadIndex),
       mayOffer: canRenew && isLogged,
     });
   }
@@ -165,11 +185,12 @@ export class AutomaticKeys {
     this.#endedSeqs.set(key, seq);
   }
 
-  #ticket(isProvisional = false): string {
+  #ticket(provisionalFor: AutomaticKey | null = null): string {
     const host = this.#host;
-    // A new leader may not have committed anything yet, but the first entry of a log is never a write.
-    const index = isProvisional ? provisionalIndex : Math.max(host.node.commitIndex, 1);
-    return `${host.historyAt(host.cluster.term)}${index.toString(16).padStart(14, "0")}0`;
+    const history = host.historyAt(host.cluster.term);
+    return provisionalFor !== null && this.members.states["provisional-tickets"] === "all"
+      ? formatProvisionalTicket(history, host.node.commitIndex, provisionalFor)
+      : formatTicket(history, host.node.commitIndex);
   }
 
   /** `seq` is for a leader of 0.3.0 that takes over, which expects the time. A ticket `lasts` if any later leader would renew it. */
@@ -182,16 +203,16 @@ export class AutomaticKeys {
   }
 
   /** Clients read the ticket and the numbers in these messages. */
-  #refusalOf(decision: Exclude<KeyDecision, { type: "accept" }>, seq: number): LocalReply {
+  #refusalOf(decision: Exclude<KeyDecision, { type: "accept" }>, key: AutomaticKey): LocalReply {
     switch (decision.type) {
       case "unknown":
         return unknownWrite();
-      case "offer-ticket":
-        return unknownWrite(
-          ` (ticket ${this.#ticket(decision.isProvisional)} is for writes younger than ${decision.ageMsMax} ms)`,
-        );
+      case "offer-ticket": {
+        const ticket = this.#ticket(decision.isProvisional ? key : null);
+        return unknownWrite(` (ticket ${ticket} is for writes younger than ${decision.ageMsMax} ms)`);
+      }
       case "wrong-clock": {
-        const message = `${protocolTexts.wrongClock}${decision.advisedSeq} for this idempotency key, found ${seq}`;
+        const message = `${protocolTexts.wrongClock}${decision.advisedSeq} for this idempotency key, found ${key.seq}`;
         return refusal("IDEMPOTENCY_SEQ_STALE", message);
       }
     }

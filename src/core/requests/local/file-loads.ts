@@ -47,8 +47,11 @@ export class FileLoads {
   }
 
   /** Replaces all databases with a verified file. If it contains named databases, all members must support them first. */
-  async install(held: HeldUpload, caller?: LoadCaller): Promise<UploadOutcome> {
-    await this.afterWrites(caller);
+  install(held: HeldUpload, caller?: LoadCaller): Promise<UploadOutcome> {
+    return this.afterWrites(() => this.#replaceAll(held), caller);
+  }
+
+  async #replaceAll(held: HeldUpload): Promise<UploadOutcome> {
     if (!held.hasDatabases) return held.install().finally(() => this.databases?.replaced());
     const databases = present(this.databases, "the node has all its parts");
     const refusal = await databases.use();
@@ -62,17 +65,19 @@ export class FileLoads {
     return end;
   }
 
-  /** Waits for the writes that a file must not overtake: those that it may already contain, and long ones. */
-  async afterWrites(caller: LoadCaller | undefined, database?: string): Promise<void> {
-    this.#host.recent.receipts.loadBegins();
-    const { provisionalWrites } = this.#keys;
-    if (provisionalWrites.size > 0) {
-      caller?.onWait?.();
-      await Promise.all(provisionalWrites);
-    }
-    await new Promise<void>((resolve) => {
-      if (this.#host.longWrites.after(database, () => resolve()).isWaiting) caller?.onWait?.();
-    });
+  /** Calls `install` after the writes that a file must not overtake: those that it may already contain, and long ones. */
+  async afterWrites(
+    install: () => Promise<UploadOutcome>,
+    caller?: LoadCaller,
+    database?: string,
+  ): Promise<UploadOutcome> {
+    const endLoad = this.#keys.loads.begin(database);
+    const provisionalWrites = this.#keys.provisionalWrites(database);
+    const longWrites = Promise.withResolvers<void>();
+    const { isWaiting } = this.#host.longWrites.after(database, () => longWrites.resolve());
+    if (isWaiting || provisionalWrites.length > 0) caller?.onWait?.();
+    await Promise.all([longWrites.promise, ...provisionalWrites]);
+    return install().finally(endLoad);
   }
 
   /** Receives and verifies a database file, and holds it until `install` or `drop`. */

@@ -63,6 +63,8 @@ export class ReceiptCache {
   forgottenIndex = logIndex(0);
   /** The same for keys without a ticket: no receipt that was dropped had a higher number. */
   forgottenSeq = 0;
+  /** No entry between `forgottenIndex` and this one had a receipt. */
+  firstReceiptIndex = Number.POSITIVE_INFINITY;
   readonly #clock: Clock;
   readonly #bytesMax: number;
   /** Oldest first. */
@@ -84,8 +86,9 @@ export class ReceiptCache {
     this.#bytesMax = bytesMax;
   }
 
-  get isEmpty(): boolean {
-    return this.#items.size === 0;
+  /** Links and load marks don't count, because they are logged even if some members don't know receipts. */
+  get hasReceipts(): boolean {
+    return Number.isFinite(this.firstReceiptIndex);
   }
 
   /** The last entry from which any owner has lost a receipt ahead of older ones, or 0. */
@@ -125,11 +128,6 @@ export class ReceiptCache {
     return this.#clock.monotonicMs() - (isTrimmed ? Math.max(this.#evictedMs, this.#trimmedMs) : this.#evictedMs);
   }
 
-  /** Stops vouching for writes of any age. The load's own entry would be too late for a write that queues behind it. */
-  loadBegins(): void {
-    if (this.#evictedMs === Number.NEGATIVE_INFINITY) this.#evictedMs = this.#clock.monotonicMs();
-  }
-
   /** Declares that all writes so far ran before a monotonic time. */
   backdate(beforeMs: number): void {
     this.#evictedMs = Math.min(this.#evictedMs, beforeMs);
@@ -157,8 +155,9 @@ export class ReceiptCache {
     if (index <= this.#gapEnd) return;
     const [record, addedMs] = [decodeKeyRecord(key, index, bytes), this.#clock.monotonicMs()];
     if (record.type === "load-mark") this.#evictedMs = addedMs;
-    // A link affects only earlier receipts, and must not count as a sign that all members know receipts.
-    if (!isOfWrite(record) && this.isEmpty && this.#trimmed.size === 0) return;
+    // A link affects only earlier records.
+    if (record.type === "link" && this.#items.size === 0 && this.#trimmed.size === 0) return;
+    if (isOfWrite(record)) this.firstReceiptIndex = Math.min(this.firstReceiptIndex, index);
     const last = this.#byKey.get(key)?.at(-1);
     // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
     if (last !== undefined && isOfWrite(record) && rankOf(record) > rankOf(last.record)) this.#drop(last);
@@ -215,7 +214,8 @@ export class ReceiptCache {
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex): void {
     this.#evict(Number.POSITIVE_INFINITY);
     this.#trimmed.clear();
-    // Nothing tells when the writes without a receipt ran, and a load into an empty cache has left no mark.
+    this.firstReceiptIndex = Number.POSITIVE_INFINITY;
+    // Nothing tells when the writes without a receipt ran, and 0.5.0 saved no mark of a load before the first receipt.
     if (base > 0) this.#evictedMs = this.#clock.monotonicMs();
     if (saved === null || saved.index < base || saved.index > last) {
       this.#gapEnd = this.forgottenIndex = base;
@@ -227,6 +227,7 @@ export class ReceiptCache {
     const ending = replies.splice(replies.findLastIndex(({ response }) => response !== null) + 1);
     const [forgotten, ...pairs] = ending.map(({ forwardId }) => logIndex(Number(forwardId)));
     for (let at = 1; at < pairs.length; at += 2) this.#trimmed.set(pairs[at - 1] ?? 0, pairs[at] ?? saved.index);
+    if (this.#trimmed.size > 0) this.firstReceiptIndex = 0;
     this.forgottenIndex = forgotten ?? logIndex(saved.forgottenSeq > 0 ? saved.index : 0);
     let index: LogIndex | null = null;
     for (const { forwardId, response } of replies) {

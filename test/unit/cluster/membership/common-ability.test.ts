@@ -51,6 +51,7 @@ test("the leader enables a feature only while every member reports that it suppo
       "log-differences": "all",
       receipts: "not-all",
       "ticket-renewal": "not-all",
+      "provisional-tickets": "not-all",
       "vector-indexes": "not-all",
     },
   ]);

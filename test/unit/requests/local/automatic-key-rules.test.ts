@@ -5,14 +5,15 @@ import {
   type ClockFacts,
   decideByClock,
   decideByTicket,
+  formatProvisionalTicket,
   type KeyDecision,
   parseAutomaticKey,
   type TicketFacts,
 } from "../../../../src/core/requests/local/automatic-key-rules.ts";
 
-const ticket = { history: "0000000a", index: 16, isResumed: false };
+const ticket = { history: "0000000a", index: 16, isResumed: false, isProvisional: false };
 const resumed = { ...ticket, isResumed: true };
-const provisional = { ...ticket, index: 0 };
+const provisional = { ...ticket, isProvisional: true };
 const ticketText = "0000000a00000000000010";
 const slot = `0:quolite-at-0000000000000004${"b".repeat(16)}`;
 
@@ -24,6 +25,23 @@ test.each<[string, string, Partial<AutomaticKey>]>([
   ["a request for a ticket", `0:${protocolTexts.ticketSlot}${ticketText}0`, { isTicketRequest: true, canRenew: true }],
 ])("parses %s", (_, key, expected) => {
   expect(parseAutomaticKey({ key, seq: 3 })).toMatchObject(expected);
+});
+
+test.each([
+  [0, 0],
+  [16, 16],
+  [2 ** 40, 2 ** 32 - 1],
+])("a ticket from the index %i is provisional only for the write to which it was offered", (commitIndex, index) => {
+  const seq = 1_798_813_056_848_000;
+  const text = formatProvisionalTicket(ticket.history, commitIndex, { random: "0000000000000004", seq });
+  const keys = [
+    { key: slot + text, seq },
+    { key: slot + text, seq: seq + 1 },
+    { key: slot.replace("at-0", "at-1") + text, seq },
+  ];
+  expect(keys.map((key) => parseAutomaticKey(key)?.ticket)).toEqual(
+    [true, false, false].map((isProvisional) => ({ ...ticket, index, isProvisional })),
+  );
 });
 
 test("a key without the prefix or a number is not automatic", () => {
@@ -48,6 +66,8 @@ const ticketed: TicketFacts = {
   lastIndex: 16,
   forgottenIndex: 16,
   completeMs: 500.5,
+  loadingMs: null,
+  isExpired: false,
   hasRun: false,
   isHiddenByLoad: false,
   mayOffer: true,
@@ -65,9 +85,16 @@ test.each<[string, Partial<TicketFacts>, KeyDecision]>([
   ["a ticket of another history", { history: "other" }, offer(600)],
   ["a ticket beyond the log", { lastIndex: 15 }, offer(600)],
   ["a new leader that has forgotten nothing", { history: "other", completeMs: Infinity }, offer(3_600_000, true)],
-  ["a provisional ticket", { ticket: provisional, forgottenIndex: 0, completeMs: Infinity }, accept],
-  ["a provisional ticket after a load", { ticket: provisional, forgottenIndex: 0 }, offer(600)],
-  ["a provisional ticket and forgotten receipts", { ticket: provisional }, offer(500)],
+  ["a new leader that is loading a backup", { history: "other", completeMs: Infinity, loadingMs: 20 }, offer(120)],
+  ["an ordinary ticket during a load", { loadingMs: 20 }, accept],
+  ["a provisional ticket", { ticket: provisional }, accept],
+  ["a provisional ticket during a load", { ticket: provisional, loadingMs: 0 }, unknown],
+  ["a provisional ticket after a load", { ticket: provisional, isExpired: true }, unknown],
+  [
+    "a provisional ticket and a receipt after a load",
+    { ticket: provisional, isExpired: true, isRepeated: true },
+    accept,
+  ],
 ])("judges a write with %s", (_, facts, expected) => {
   expect(decideByTicket({ ...ticketed, ...facts })).toEqual(expected);
 });

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
-import { logIndex } from "../../../../src/core/base/mod.ts";
+import { logIndex, protocolTexts } from "../../../../src/core/base/mod.ts";
 import { AutomaticKeys, type MemberSupport } from "../../../../src/core/requests/local/automatic-keys.ts";
-import { RecentWrites } from "../../../../src/core/requests/local/mod.ts";
+import { FileLoads } from "../../../../src/core/requests/local/file-loads.ts";
+import { type LocalReply, RecentWrites, type UploadOutcome } from "../../../../src/core/requests/local/mod.ts";
 import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
 import { internalOptions } from "../../../../src/core/service/mod.ts";
 import { idempotencyKeyOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
+import { encodeLink, encodeReceipt, loadMark, loadMarkKeyOf, scopeOf } from "../../../../src/core/storage/log/mod.ts";
 
 const nowMs = 1_000_000;
 const clock = { nowMs: () => nowMs, monotonicMs: () => 0 };
@@ -14,7 +15,8 @@ const caller = { isClosed: () => false, remoteAddress: "" };
 function workOf(seq: number, ticket = "") {
   const requestOptions = internalOptions("weak", {
     ...plainOptions,
-    idempotencyKey: idempotencyKeyOf("", `quolite-at-${"a".repeat(32)}${ticket}`, seq),
+    database: "acme",
+    idempotencyKey: idempotencyKeyOf("", `quolite-at-${"a".repeat(24)}${protocolTexts.renewalMark}${ticket}`, seq),
   });
   return { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions } as const;
 }
@@ -25,10 +27,16 @@ function leader(state: MemberSupport["states"]["receipts"]) {
     recent,
     cluster: { role: "leader", term: 1 },
     node: { lastIndex: 20, commitIndex: 20 },
+    longWrites: {
+      after(_: string, begin: () => void) {
+        begin();
+        return { isWaiting: false };
+      },
+    },
     historyAt: () => "0000000a",
   } as unknown as RequestContext;
   const keys = new AutomaticKeys(host, clock);
-  keys.members = { states: { receipts: state, "ticket-renewal": state }, asking: null };
+  keys.members = { states: { receipts: state, "ticket-renewal": state, "provisional-tickets": state }, asking: null };
   /** Returns where the write's key goes, or that it is refused. */
   function send(seq = nowMs * 1000, ticket = ""): string {
     let outcome = "refused";
@@ -43,7 +51,7 @@ function leader(state: MemberSupport["states"]["receipts"]) {
     );
     return outcome;
   }
-  return { receipts: recent.receipts, keys, send };
+  return { host, receipts: recent.receipts, keys, send };
 }
 
 test.each([
@@ -102,4 +110,77 @@ test("a write doesn't start if its client disconnected while it waited for anoth
   const gone = { ...caller, isClosed: () => true };
   const outcome = await new Promise((resolve) => keys.run(work, gone, () => resolve("started"), resolve));
   expect(outcome).toEqual({ type: "error", code: "FAILED", message: "context canceled" });
+});
+
+/** Returns the ticket that the leader offers to the write 1 from another cluster. */
+function offerOf(keys: AutomaticKeys): string {
+  let refusal = "";
+  keys.run(
+    workOf(1, ticketAt(9, "0000000b")),
+    caller,
+    () => expect.unreachable(),
+    (reply) => {
+      refusal = JSON.stringify(reply);
+    },
+  );
+  return /ticket (\w+)/.exec(refusal)?.[1] ?? expect.unreachable();
+}
+
+test.each(["unknown", "not-all"] as const)('a new cluster offers an ordinary ticket while support is "%s"', (state) => {
+  const { keys } = leader("all");
+  keys.members = { states: { ...keys.members.states, "provisional-tickets": state }, asking: null };
+  expect(offerOf(keys)).toBe(ticketAt(20));
+});
+
+test.each([
+  ["acme", "refused"],
+  ["renamed", "refused"],
+  ["other", "log"],
+])("after a load into %s, the next leader judges a provisional ticket for acme as %s", (database, expected) => {
+  const [first, next] = [leader("all"), leader("all")];
+  const ticket = offerOf(first.keys);
+  first.receipts.logged(loadMarkKeyOf(scopeOf(database)), logIndex(21), loadMark);
+  if (database === "renamed") first.receipts.logged(scopeOf("acme"), logIndex(22), encodeLink(database));
+  next.receipts.restore(first.receipts.save(logIndex(22)), logIndex(22), logIndex(22));
+  expect([next.send(1, ticket), next.send(2, ticket)]).toEqual([expected, "log"]);
+});
+
+test("a load before the first receipt neither hides a resumed write nor shows that the members know receipts", () => {
+  const { receipts, send } = leader("unknown");
+  receipts.replaced(logIndex(10));
+  expect(send(1, ticketAt(9).replace(/0$/, "1"))).toBe("table");
+});
+
+test.each([
+  [undefined, ["wait", "write", "load", "refused"]],
+  ["acme", ["wait", "write", "load", "refused"]],
+  ["other", ["load", "write", "log"]],
+])("a file for the database %s and a provisional write to acme go in the order %j", async (database, expected) => {
+  const { host, keys, send } = leader("all");
+  const ticket = offerOf(keys);
+  const events: string[] = [];
+  const [written, installed] = [Promise.withResolvers<LocalReply>(), Promise.withResolvers<UploadOutcome>()];
+  const settle = () => new Promise(setImmediate);
+  keys.run(
+    workOf(1, ticket),
+    caller,
+    (_, ended) => written.promise.then(ended),
+    () => events.push("write"),
+  );
+  const install = () => {
+    events.push("load");
+    return installed.promise;
+  };
+  const loads = new FileLoads(host, {} as never, keys, {} as never);
+  const loaded = loads.afterWrites(install, { ...caller, onWait: () => events.push("wait") }, database);
+  await settle();
+  written.resolve({ type: "not-open" });
+  await settle();
+  events.push(send(1, ticket));
+  expect(events).toEqual(expected);
+
+  // A load that fails leaves the ticket valid.
+  installed.resolve({ type: "refused", reason: "no-leader" });
+  await loaded;
+  expect(send(1, ticket)).toBe("log");
 });

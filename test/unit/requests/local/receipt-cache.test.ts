@@ -31,16 +31,6 @@ function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number,
   return cache;
 }
 
-test("an empty node vouches for writes of any age until a load begins", () => {
-  let monotonicMs = 5_000;
-  const cache = new ReceiptCache({ ...clock, monotonicMs: () => monotonicMs });
-  cache.restore(null, logIndex(0), logIndex(0));
-  expect(cache.completeMs(0)).toBe(Infinity);
-  cache.loadBegins();
-  monotonicMs += 200;
-  expect(cache.completeMs(0)).toBe(200);
-});
-
 test("the idempotency cache lets a write run again after its log entry is truncated, but not earlier writes with its key", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
@@ -77,7 +67,7 @@ test("saved idempotency records count as lost if they are missing, older than th
   log(cache, 1, 1, 10);
   const saved = cache.save(logIndex(5));
   for (const again of [restarted(null, 5), restarted(saved, 6), restarted(saved, 3, 4)])
-    expect([again.isEmpty, again.forgottenSeq]).toEqual([true, 1_000_000 + aheadUsMax]);
+    expect([again.hasReceipts, again.forgottenSeq]).toEqual([false, 1_000_000 + aheadUsMax]);
   expect([restarted(null, 5).forgottenIndex, restarted(saved, 5).forgottenIndex]).toEqual([5, 0]);
   expect(restarted(null, 0).forgottenSeq).toBe(0);
 });
@@ -131,7 +121,7 @@ test("a database's idempotency records from before a committed rename follow it 
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   cache.logged(a, logIndex(1), encodeLink("template"));
-  expect(cache.isEmpty).toBe(true);
+  expect(cache.hasReceipts).toBe(false);
   cache.logged(1n ^ a, logIndex(2), receipt);
   cache.logged(b, logIndex(2), encodeLink("a"));
   cache.logged(3n ^ a, logIndex(2), receipt);
