@@ -128,7 +128,7 @@ export interface TicketFacts extends WriteFacts {
   readonly completeMs: number;
   /** How long a load into the write's database has been running, or null if there is none. */
   readonly loadingMs: number | null;
-  /** Whether the ticket is provisional, and a load into the write's database was logged after it. */
+  /** Whether the ticket is provisional, and a load has reached the write's database or is on its way there. */
   readonly isExpired: boolean;
   /** Whether the write has run in any database that ever had this name. */
   readonly hasRun: boolean;
@@ -136,6 +136,8 @@ export interface TicketFacts extends WriteFacts {
   readonly isHiddenByLoad: boolean;
   /** Whether the client understands an offer, and the cluster logs receipts. */
   readonly mayOffer: boolean;
+  /** Whether all members can read a provisional ticket. Until then a new cluster offers an ordinary one, which no load ends. */
+  readonly mayOfferProvisional: boolean;
 }
 
 export function decideByTicket(facts: TicketFacts): KeyDecision {
@@ -145,18 +147,19 @@ export function decideByTicket(facts: TicketFacts): KeyDecision {
   if (facts.isRepeated) return { type: "accept" };
   if (facts.hasRun) return { type: "unknown" };
   if (facts.seq > facts.nowUs + ticketAheadUsMax) return { type: "unknown" };
-  if (facts.isExpired || (ticket.isProvisional && facts.loadingMs !== null)) return { type: "unknown" };
+  if (facts.isExpired) return { type: "unknown" };
   const isOurs = ticket.history === facts.history && ticket.index <= facts.lastIndex;
   if (isOurs && ticket.index >= facts.forgottenIndex) return { type: "accept" };
   // The client doesn't know the age of a resumed write.
   if (!facts.mayOffer || ticket.isResumed) return { type: "unknown" };
+  // A write from another history can only have come through a backup.
   return offerTicket(facts, isOurs ? 0 : restoreMsMin);
 }
 
-function offerTicket({ completeMs, loadingMs }: TicketFacts, marginMs: number): KeyDecision {
+function offerTicket({ completeMs, loadingMs, mayOfferProvisional }: TicketFacts, marginMs: number): KeyDecision {
   // A new cluster can vouch for a write of any age, unless a running load may bring it.
   const knownMs = completeMs === Number.POSITIVE_INFINITY ? loadingMs : completeMs;
-  if (knownMs === null) return { type: "offer-ticket", isProvisional: true, ageMsMax: completeMsMax };
+  if (knownMs === null) return { type: "offer-ticket", isProvisional: mayOfferProvisional, ageMsMax: completeMsMax };
   return {
     type: "offer-ticket",
     isProvisional: false,

@@ -158,10 +158,7 @@ export class AutomaticKeys {
       const hasNewestReceipt = hasRecord && forgottenIndex === 0;
       return decideByClock({ seq, nowUs, isRepeated, forgottenSeq: receipts.forgottenSeq, hasNewestReceipt });
     }
-    const loadIndex = ticket.isResumed || ticket.isProvisional ? receipts.lastLoad(scope) : 0;
-    const isLoadedSince = ticket.index < loadIndex;
-    // A load from before the first receipt can't have moved or undone a write of this history.
-    const mayBeHidden = ticket.isResumed && isLoadedSince && receipts.firstReceiptIndex <= loadIndex;
+    const loadIndex = ticket.isResumed ? receipts.lastLoad(scope) : 0;
     return decideByTicket({
       seq,
       nowUs,
@@ -173,10 +170,18 @@ export class AutomaticKeys {
       completeMs: receipts.completeMs(forgottenIndex),
       hasRun: receipts.hasRun(key, seq),
       loadingMs: this.loads.ageMs(database),
-      isExpired: ticket.isProvisional && isLoadedSince,
-      isHiddenByLoad: mayBeHidden && !receipts.hasRun(key, seq, loadIndex),
+      isExpired: ticket.isProvisional && this.#mayHaveLoadedData(database),
+      isHiddenByLoad: ticket.index < loadIndex && !receipts.hasRun(key, seq, loadIndex),
       mayOffer: canRenew && isLogged,
+      mayOfferProvisional: this.members.states["provisional-tickets"] === "all",
     });
+  }
+
+  #mayHaveLoadedData(database: string): boolean {
+    const { receipts } = this.#host.recent;
+    return this.loads
+      .sourcesOf(database)
+      .some((name) => this.loads.ageMs(name) !== null || receipts.wasLoaded(scopeOf(name)));
   }
 
   #rememberEnded(key: bigint, seq: number): void {
@@ -188,7 +193,7 @@ export class AutomaticKeys {
   #ticket(provisionalFor: AutomaticKey | null = null): string {
     const host = this.#host;
     const history = host.historyAt(host.cluster.term);
-    return provisionalFor !== null && this.members.states["provisional-tickets"] === "all"
+    return provisionalFor !== null
       ? formatProvisionalTicket(history, host.node.commitIndex, provisionalFor)
       : formatTicket(history, host.node.commitIndex);
   }

@@ -53,18 +53,21 @@ interface Lookup {
 
 const bytesOf = ({ record }: Item): number => overheadBytes + (isOfWrite(record) ? record.answer.length : 0);
 
+/** A load before the first receipt can't have moved or undone a write of this history, so its mark is kept and saved under another key. */
+const earlyKeyOf = (loadMarkKey: bigint): bigint => loadMarkKey ^ 4n;
+
 /** Returns how many items of a list, which is oldest first, come before a position. */
 const countBefore = (items: readonly Item[], position: number): number =>
   partitionPoint(0, items.length, (at) => present(items[at], "the place is in the list").position < position);
 
 /** The newest receipt of each automatic key in this node's log, and in the entries that checkpoints have replaced. */
 export class ReceiptCache {
-  /** No receipt that was dropped came from a later entry, except those that `#trimmed` tells of. */
+  /** No receipt or load mark that was dropped came from a later entry, except those that `#trimmed` tells of. */
   forgottenIndex = logIndex(0);
   /** The same for keys without a ticket: no receipt that was dropped had a higher number. */
   forgottenSeq = 0;
-  /** No entry between `forgottenIndex` and this one had a receipt. */
-  firstReceiptIndex = Number.POSITIVE_INFINITY;
+  /** Links and load marks don't count, because they are logged even if some members don't know receipts. */
+  hasReceipts = false;
   readonly #clock: Clock;
   readonly #bytesMax: number;
   /** Oldest first. */
@@ -84,11 +87,6 @@ export class ReceiptCache {
   constructor(clock: Clock, bytesMax = bytesMaxDefault) {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
-  }
-
-  /** Links and load marks don't count, because they are logged even if some members don't know receipts. */
-  get hasReceipts(): boolean {
-    return Number.isFinite(this.firstReceiptIndex);
   }
 
   /** The last entry from which any owner has lost a receipt ahead of older ones, or 0. */
@@ -138,10 +136,17 @@ export class ReceiptCache {
     return this.#byKey.get(key)?.some(({ record, index }) => rankOf(record) >= seq && index > afterIndex) ?? false;
   }
 
-  /** Returns the index of the last load into the database with this scope or into all databases, or 0. */
+  /** Returns the index of the last load into the database with this scope or into all databases. 0 if none came after a receipt. */
   lastLoad(scope: bigint): number {
     const marks = [0n, scope].map((one) => this.lookUp(loadMarkKeyOf(one), one).record);
     return Math.max(...marks.map((mark) => (mark?.type === "load-mark" ? mark.index : 0)));
+  }
+
+  /** Returns whether any load has reached the database with this scope, even before the first receipt. */
+  wasLoaded(scope: bigint): boolean {
+    const hasEarlyMark = (one: bigint): boolean =>
+      this.lookUp(earlyKeyOf(loadMarkKeyOf(one)), one).record !== undefined;
+    return [0n, scope].some(hasEarlyMark) || this.lastLoad(scope) > 0;
   }
 
   /** Called for an entry that replaces all databases. The file may come from another cluster, and keys without a ticket don't tell. */
@@ -152,12 +157,17 @@ export class ReceiptCache {
   }
 
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
+    const isEarlyMark = !this.hasReceipts && decodeKeyRecord(key, index, bytes).type === "load-mark";
+    this.#store(isEarlyMark ? earlyKeyOf(key) : key, index, bytes);
+  }
+
+  #store(key: bigint, index: LogIndex, bytes: Uint8Array): void {
     if (index <= this.#gapEnd) return;
     const [record, addedMs] = [decodeKeyRecord(key, index, bytes), this.#clock.monotonicMs()];
     if (record.type === "load-mark") this.#evictedMs = addedMs;
     // A link affects only earlier records.
     if (record.type === "link" && this.#items.size === 0 && this.#trimmed.size === 0) return;
-    if (isOfWrite(record)) this.firstReceiptIndex = Math.min(this.firstReceiptIndex, index);
+    if (isOfWrite(record)) this.hasReceipts = true;
     const last = this.#byKey.get(key)?.at(-1);
     // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
     if (last !== undefined && isOfWrite(record) && rankOf(record) > rankOf(last.record)) this.#drop(last);
@@ -214,7 +224,7 @@ export class ReceiptCache {
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex): void {
     this.#evict(Number.POSITIVE_INFINITY);
     this.#trimmed.clear();
-    this.firstReceiptIndex = Number.POSITIVE_INFINITY;
+    this.hasReceipts = false;
     // Nothing tells when the writes without a receipt ran, and 0.5.0 saved no mark of a load before the first receipt.
     if (base > 0) this.#evictedMs = this.#clock.monotonicMs();
     if (saved === null || saved.index < base || saved.index > last) {
@@ -227,11 +237,11 @@ export class ReceiptCache {
     const ending = replies.splice(replies.findLastIndex(({ response }) => response !== null) + 1);
     const [forgotten, ...pairs] = ending.map(({ forwardId }) => logIndex(Number(forwardId)));
     for (let at = 1; at < pairs.length; at += 2) this.#trimmed.set(pairs[at - 1] ?? 0, pairs[at] ?? saved.index);
-    if (this.#trimmed.size > 0) this.firstReceiptIndex = 0;
+    this.hasReceipts = this.#trimmed.size > 0;
     this.forgottenIndex = forgotten ?? logIndex(saved.forgottenSeq > 0 ? saved.index : 0);
     let index: LogIndex | null = null;
     for (const { forwardId, response } of replies) {
-      if (response !== null) this.logged(forwardId, index ?? saved.index, response.bytes);
+      if (response !== null) this.#store(forwardId, index ?? saved.index, response.bytes);
       index = response === null ? (index ?? logIndex(Number(forwardId))) : null;
     }
     this.#gapEnd = saved.index;
@@ -268,7 +278,7 @@ export class ReceiptCache {
     for (const item of this.#items) {
       if (item.addedMs > expiredMs && item.position > throughPosition && this.#bytes <= 0.9 * this.#bytesMax) break;
       // Without a link, a lookup no longer learns that the former name has lost receipts.
-      const lostIndex = isOfWrite(item.record) ? item.index : Math.min(item.index, trimmedIndex);
+      const lostIndex = item.record.type === "link" ? Math.min(item.index, trimmedIndex) : item.index;
       this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, lostIndex));
       this.#evictedMs = Math.max(this.#evictedMs, item.addedMs);
       this.#forget(item);

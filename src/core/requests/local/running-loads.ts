@@ -1,4 +1,6 @@
 import type { Clock } from "../../ports/mod.ts";
+import { type Naming, namingOf, parseDatabaseCommand } from "../../sql/request/mod.ts";
+import type { NodeWork } from "./request-routing.ts";
 
 interface Load {
   /** Undefined if the load replaces all databases. */
@@ -7,11 +9,15 @@ interface Load {
   readonly beganMs: number;
 }
 
-/** The loads that this node is about to log. A load's mark among the receipts comes too late for a write that queues behind the load. */
+/**
+ * The loads that this node is about to log, and the renames and copies that may pass loaded data on. Their records among the receipts come
+ * too late for a write that queues behind them.
+ */
 export class RunningLoads {
   readonly #clock: Clock;
   /** Oldest first. */
   readonly #loads = new Set<Load>();
+  readonly #namings = new Set<Naming>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -22,6 +28,24 @@ export class RunningLoads {
     const load = { database, beganMs: this.#clock.monotonicMs() };
     this.#loads.add(load);
     return () => void this.#loads.delete(load);
+  }
+
+  /** Registers a request if it loads a SQL dump or names a database. Returns the function that ends it, or null for other requests. */
+  track(work: NodeWork): (() => void) | null {
+    if (work.endpoint === "load") return this.begin(work.requestOptions.options.database ?? "");
+    if (work.endpoint !== "catalog") return null;
+    const command = parseDatabaseCommand(work.body);
+    const naming = command.ok ? namingOf(command.value) : null;
+    if (naming === null) return null;
+    this.#namings.add(naming);
+    return () => void this.#namings.delete(naming);
+  }
+
+  /** Returns a database's name, and those of the databases whose data is about to get that name. */
+  sourcesOf(database: string): readonly string[] {
+    const sources = new Set([database]);
+    for (const { name, source } of [...this.#namings].reverse()) if (sources.has(name)) sources.add(source);
+    return [...sources];
   }
 
   /** Returns how long the newest load that affects a database has been running, or null if there is none. */

@@ -92,3 +92,16 @@ export const noSuchDatabase = (name: string): TextReply =>
 /** Returns the error reply for a load that exceeds the database's size quota. */
 export const fileTooLarge = (name: string, bytesMax: number): TextReply =>
   refusal("CONFLICT", `the file is larger than the ${bytesMax} bytes that database ${name} may have`);
+
+/** A name, and the database whose data gets it. An empty new database is its own source. */
+export interface Naming {
+  readonly name: string;
+  readonly source: string;
+}
+
+/** Returns null unless the command creates, copies or renames a database. */
+export function namingOf(command: DatabaseCommand): Naming | null {
+  if (command.type === "create") return { name: command.name, source: command.from ?? command.name };
+  if (command.type !== "change" || command.newName === undefined || command.newName === command.name) return null;
+  return { name: command.newName, source: command.name };
+}

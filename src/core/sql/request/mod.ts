@@ -20,6 +20,8 @@ export {
   type DatabaseLimits,
   fileTooLarge,
   type LimitChanges,
+  type Naming,
+  namingOf,
   noSuchDatabase,
   type TokenCommand,
   type TokenRow,

@@ -71,6 +71,7 @@ const ticketed: TicketFacts = {
   hasRun: false,
   isHiddenByLoad: false,
   mayOffer: true,
+  mayOfferProvisional: true,
 };
 
 test.each<[string, Partial<TicketFacts>, KeyDecision]>([
@@ -88,7 +89,6 @@ test.each<[string, Partial<TicketFacts>, KeyDecision]>([
   ["a new leader that is loading a backup", { history: "other", completeMs: Infinity, loadingMs: 20 }, offer(120)],
   ["an ordinary ticket during a load", { loadingMs: 20 }, accept],
   ["a provisional ticket", { ticket: provisional }, accept],
-  ["a provisional ticket during a load", { ticket: provisional, loadingMs: 0 }, unknown],
   ["a provisional ticket after a load", { ticket: provisional, isExpired: true }, unknown],
   [
     "a provisional ticket and a receipt after a load",

@@ -184,3 +184,33 @@ test.each([
   await loaded;
   expect(send(1, ticket)).toBe("log");
 });
+
+test.each([
+  [{ type: "change", name: "staging", newName: "acme" }, "refused"],
+  [{ type: "create", name: "acme", from: "staging" }, "refused"],
+  [{ type: "create", name: "acme", from: "template" }, "log"],
+  [{ type: "create", name: "other", from: "staging" }, "log"],
+])(
+  "after a load into staging, a provisional write to acme that would queue behind %j is judged as %s",
+  (command, expected) => {
+    const { receipts, keys, send } = leader("all");
+    const ticket = offerOf(keys);
+    receipts.logged(loadMarkKeyOf(scopeOf("staging")), logIndex(21), loadMark);
+    const body = new TextEncoder().encode(JSON.stringify(command));
+    const end = keys.loads.track({ endpoint: "catalog", format: null, body, requestOptions: internalOptions("weak") });
+    expect(send(1, ticket)).toBe(expected);
+    end?.();
+    expect(send(1, ticket)).toBe("log");
+  },
+);
+
+test("a provisional ticket stays expired after the load's mark is evicted", () => {
+  const { receipts, keys, send } = leader("all");
+  const ticket = offerOf(keys);
+  receipts.logged(loadMarkKeyOf(scopeOf("acme")), logIndex(21), loadMark);
+  for (let index = 22; index < 130; index += 2) {
+    receipts.logged(scopeOf("other"), logIndex(index), encodeLink("acme"));
+    receipts.logged(scopeOf("acme"), logIndex(index + 1), encodeLink("other"));
+  }
+  expect(send(1, ticket)).toBe("refused");
+});

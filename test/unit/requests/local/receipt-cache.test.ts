@@ -282,3 +282,11 @@ test.for([
   expect(record).toMatchObject(expected);
   expect(encodeKeyRecord(record)).toEqual(bytes);
 });
+
+test("a load's mark survives a restart although later receipts have replaced all that came before it", () => {
+  const cache = new ReceiptCache(clock);
+  log(cache, 1, 1, 10);
+  cache.logged(loadMarkKeyOf(scopeOf("b")), logIndex(2), loadMark);
+  log(cache, 1, 3, 11);
+  expect(restarted(cache.save(logIndex(3)), 3).lastLoad(scopeOf("b"))).toBe(2);
+});
