@@ -33,7 +33,7 @@ const ticketAheadUsMax = 7 * 86_400_000_000;
 const restoreMsMin = 100;
 /** Longer than any client retries a write. */
 const completeMsMax = 3_600_000;
-/** A provisional ticket shares the 14 digits of its index with a fingerprint. That begins with an `f`, which no real index does. */
+/** In a provisional ticket, a fingerprint replaces the first 6 of the index's 14 digits. It begins with `f`, unlike any real index. */
 const fingerprintLength = 6;
 const provisionalIndexMax = 0xffff_ffff;
 

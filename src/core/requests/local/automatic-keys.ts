@@ -83,7 +83,7 @@ export class AutomaticKeys {
     this.loads = new RunningLoads(clock);
   }
 
-  /** Returns the ends of the writes that were accepted with a provisional ticket, in one database or in all. */
+  /** Returns a promise for each running write with a provisional ticket, in one database or in all. It resolves when the write ends. */
   provisionalWrites(database?: string): readonly Promise<void>[] {
     return [...this.#provisional].filter(([, own]) => database === undefined || own === database).map(([end]) => end);
   }

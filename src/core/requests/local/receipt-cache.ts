@@ -53,7 +53,10 @@ interface Lookup {
 
 const bytesOf = ({ record }: Item): number => overheadBytes + (isOfWrite(record) ? record.answer.length : 0);
 
-/** A load before the first receipt can't have moved or undone a write of this history, so its mark is kept and saved under another key. */
+/**
+ * A load before the first receipt can't have moved or undone a write of this history, but it can bring one from another cluster. Its mark
+ * is therefore stored under a separate key, which `wasLoaded` reads and `lastLoad` ignores.
+ */
 const earlyKeyOf = (loadMarkKey: bigint): bigint => loadMarkKey ^ 4n;
 
 /** Returns how many items of a list, which is oldest first, come before a position. */
