@@ -78,7 +78,8 @@ export const goldenCases: readonly GoldenCase[] = [
     `{"results":[{"last_insert_id":4,"rows_affected":3}]}`,
   ),
   execute("9", ["-- only a comment"], `{"results":[{}]}`),
-  execute("10", ["INSERT INTO foo(name) VALUES('d'); -- note"], `{"results":[{}]}`),
+  // A deliberate difference: rqlite returns {}, as if no row had changed.
+  execute("10", ["INSERT INTO foo(name) VALUES('d'); -- note"], `{"results":[{"last_insert_id":5,"rows_affected":1}]}`),
   query("10, the row is there", ["SELECT name FROM foo WHERE id=5"], /"values":\[\["d"\]\]/),
   query("11", ["SELECT 1; SELECT 2"], `{"results":[{"columns":["2"],"types":["integer"],"values":[[2]]}]}`),
   query("12", ["SELECT 1;;"], `{"results":[{}]}`),
@@ -87,10 +88,11 @@ export const goldenCases: readonly GoldenCase[] = [
     ["INSERT INTO foo(name) VALUES('z')"],
     `{"results":[{"error":"attempt to change database via query operation"}]}`,
   ),
+  // A deliberate difference: rqlite skips the INSERT without an error.
   query(
     "14",
     ["INSERT INTO foo(name) VALUES('z'); SELECT 5"],
-    `{"results":[{"columns":["5"],"types":["integer"],"values":[[5]]}]}`,
+    `{"results":[{"error":"attempt to change database via query operation"}]}`,
   ),
   query("14, nothing inserted", ["SELECT count(*) FROM foo WHERE name='z'"], /"values":\[\[0\]\]/),
   execute(
@@ -190,7 +192,8 @@ export const goldenCases: readonly GoldenCase[] = [
     "?db_timeout=5s",
   ),
   execute("42", ["INSERT INTO foo(id) VALUES(80) RETURNING id; INSERT INTO foo(id) VALUES(81)"], `{"results":[{}]}`),
-  query("42, only row 81", ["SELECT group_concat(id) FROM foo WHERE id IN (80,81)"], /"values":\[\["81"\]\]/),
+  // A deliberate difference: rqlite skips the first INSERT.
+  query("42, both rows", ["SELECT group_concat(id) FROM foo WHERE id IN (80,81)"], /"values":\[\["80,81"\]\]/),
   request(
     "43",
     ["EXPLAIN INSERT INTO foo(id) VALUES(1)", "INSERT INTO foo(id) VALUES(82)"],

@@ -20,6 +20,7 @@ import {
 } from "../results/mod.ts";
 import type { SqlError, SqlStatement } from "../sqlite/mod.ts";
 import {
+  endsAt,
   insertsRows,
   isBlankFrom,
   readTransactionVerb,
@@ -48,9 +49,6 @@ const manyStatements: Failure = {
 /** Whether the writer rejected a temporary object, which only sessions support. */
 const isTemporaryRefused = ({ code, message }: SqlError): boolean =>
   code === authCode && message.startsWith("temporary objects are not supported");
-
-/** Whether `sql` has no further statement after the offset `end`. */
-const endsAt = (sql: Uint8Array, end: number): boolean => end === sql.length || new WordReader(sql, end).isAtEnd;
 
 /**
  * Executes one request body by the rules of Hrana, libSQL's protocol. As a `ResultSink` it collects each statement's

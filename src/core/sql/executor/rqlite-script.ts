@@ -31,11 +31,12 @@ import {
   type TransactionScope,
 } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
-import { isBlankFrom, readTransactionVerb } from "../words/mod.ts";
+import { endsAt, isBlankFrom, readTransactionVerb } from "../words/mod.ts";
 import { Halt, noMemoryForEntries } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
 import { refuse, runStatement, type Steps } from "./run-statement.ts";
 import { isPlainRead, type Scope } from "./scope.ts";
+import { StringRules } from "./string-rules.ts";
 
 /**
  * Timeout of each queued write in a batch, by scope. It blocks all other writes, and no client's timeout applies to it. In a
@@ -156,6 +157,7 @@ export class RqliteScript {
       return response.close(namingLimit(deadlineExceeded, this.#options));
     this.#hasTimedOut = false;
     if (this.#hasTransaction) scope.change("begin");
+    const rules = new StringRules(this.#endpoint, statements);
     for (const text of statements) {
       if (text.sql.length === 0) continue;
       if (this.#isBatch) output.length = 0;
@@ -165,7 +167,7 @@ export class RqliteScript {
       response.beginEntry();
       const { takes } = output;
       const mayLeaveOpen = scope.kind === "alone" && scope.isAutocommit;
-      const error = this.#hasTimedOut ? interrupted : yield* this.#text(text);
+      const error = this.#hasTimedOut ? interrupted : yield* this.#text(text, rules);
       if (error !== null) {
         // If the failed SQL opened a transaction, don't leave it open.
         if (mayLeaveOpen) scope.rollback();
@@ -204,10 +206,10 @@ export class RqliteScript {
   }
 
   /**
-   * Runs one SQL string and writes its entry. As in rqlite, a string that returns rows runs only its last statement, though the
-   * earlier ones still consume parameters. Any other string runs all its statements, and reports the counters of the last.
+   * Runs one SQL string and writes its entry, which has the rows or the counters of its last statement. A statement that the rules
+   * skip still consumes parameters.
    */
-  *#text({ sql, parameters, nameError }: ParsedStatement): Steps<StatementError | null> {
+  *#text({ sql, parameters, nameError }: ParsedStatement, rules: StringRules): Steps<StatementError | null> {
     const scope = this.#scope;
     const { response, rows } = this.#context;
     const isSession = scope.kind === "session";
@@ -225,7 +227,7 @@ export class RqliteScript {
         else response.endWriteEntry(null);
         return null;
       }
-      const isLast = isBlankFrom(sql, tail);
+      const isLast = isSession ? endsAt(sql, tail) : rules.isLast(sql, tail, isForRows);
       if (isSession && !isLast) return refuse(statement, severalStatements);
       const count = statement.parameterCount;
       const left = parameters.length - start;
@@ -233,16 +235,19 @@ export class RqliteScript {
       const isCounted = parameters.length > 0 || (!isSession && (isForRows || this.#options.dbTimeoutMs > 0));
       if (isCounted && left < count)
         return refuse(statement, plainFailure(notEnough(count, isForRows ? left : parameters.length)));
-      if (isForRows && !isLast) statement.release();
+      if (isForRows && !isLast && rules.skips(statement, sql, from)) statement.release();
       else {
-        const misspelt = bindParameters(statement, parameters, start, start === 0 && isLast);
+        // For compatibility, a plain write with a comment after its semicolon may have parameters that it doesn't use.
+        const isOnly = start === 0 && (isForRows || isSession ? isLast : isBlankFrom(sql, tail));
+        const misspelt = bindParameters(statement, parameters, start, isOnly);
         const refusal = misspelt === null ? this.#refusal(statement) : plainFailure(misspelt);
         if (refusal !== null) return refuse(statement, refusal);
         this.#mayHaveCommitted ||= statement.outsideTransaction;
         const own = from === 0 ? sql : sql.subarray(from);
-        if (isForRows && statement.returning) return yield* this.#returning(statement, own);
-        const error = yield* runStatement(scope, statement, own, isForRows ? rows : isLast ? response : firstStepOnly);
-        if (error !== null || isLast) return error;
+        if (isLast && isForRows && statement.returning) return yield* this.#returning(statement, own);
+        if (isLast) return yield* runStatement(scope, statement, own, isForRows ? rows : response);
+        const error = yield* runStatement(scope, statement, own, firstStepOnly);
+        if (error !== null) return error;
         if (scope.checkLimit() !== null) return interrupted;
       }
       start += count;

@@ -24,7 +24,7 @@ import {
 } from "../results/mod.ts";
 import { type ChangeCounters, noCounters, type SqlConnection } from "../sqlite/mod.ts";
 import type { StatementCollector } from "../statistics/mod.ts";
-import { readTransactionVerb } from "../words/mod.ts";
+import { endsAt, readTransactionVerb, scriptEffect } from "../words/mod.ts";
 import { noMemoryForEntries, reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
 import { RqliteScript } from "./rqlite-script.ts";
@@ -318,8 +318,8 @@ function mayShare(endpoint: StatementEndpoint, { hrana }: ParsedBody, options: S
 }
 
 /**
- * Whether a reader can run a body. rqlite looks at the first statement of each SQL string, Hrana at all. SQL that fails
- * to prepare counts as a write, because an earlier statement may create its table.
+ * Whether a reader can run a body. SQL that fails to prepare counts as a write, because an earlier statement may create its table.
+ * On rqlite's routes only the first statement of each string is prepared, and keywords decide about a string that has more.
  */
 function onlyReads(connection: SqlConnection, { statements, hrana }: ParsedBody): boolean {
   for (const { sql } of statements) {
@@ -335,6 +335,7 @@ function onlyReads(connection: SqlConnection, { statements, hrana }: ParsedBody)
       if (statement === null) break;
       statement.release();
       if (isWrite(statement) || (hrana !== undefined && statement.outsideTransaction)) return false;
+      if (hrana === undefined && !endsAt(sql, tail) && scriptEffect(sql) === "write") return false;
       from = hrana === undefined ? sql.length : tail;
     }
   }

@@ -13,6 +13,7 @@ export {
   wholeSchema,
 } from "./sql-text.ts";
 export { type Change, changesOf, isWrite, type Write } from "./statement-changes.ts";
+export { scriptEffect, statementEffect } from "./statement-effect.ts";
 export { type StatementKind, statementKind } from "./statement-kind.ts";
 export {
   insertsRows,
@@ -42,4 +43,4 @@ export {
 } from "./tokens.ts";
 export { builtInModules, contentOf, innerEndings, isBuiltIn, isDerived, moduleOf } from "./virtual-table.ts";
 export { IndexedLiterals, indexBytesMax, type ParameterizedSql, parameterize } from "./where-literals.ts";
-export { isBlankFrom, isSpace, WordReader } from "./word-reader.ts";
+export { endsAt, isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

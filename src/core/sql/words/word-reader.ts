@@ -122,6 +122,9 @@ export class WordReader {
   }
 }
 
+/** Whether `sql` has no further statement after the offset `end`. */
+export const endsAt = (sql: Uint8Array, end: number): boolean => end === sql.length || new WordReader(sql, end).isAtEnd;
+
 /** As in Tcl, a parameter's name may go on with `::` or with brackets, in which a quote begins no string. */
 function parameterEnd(sql: Uint8Array, from: number): number {
   let at = from;

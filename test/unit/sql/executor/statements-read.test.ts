@@ -22,19 +22,18 @@ describe("writes in a query request", () => {
     "DROP TABLE t",
     "PRAGMA user_version=4",
     "ANALYZE",
+    "INSERT INTO t VALUES(2, 'b'); -- note",
   ])("a query request rejects the write %s", (sql) => {
     expect(database.query([sql])).toBe(`{"results":[${refused}]}`);
     expect(database.query([sql], { associative: true })).toBe(`{"results":[${refused.replace("{", '{"rows":[],')}]}`);
   });
 
-  test.each([
-    "CREATE TABLE IF NOT EXISTS t(x)",
-    "DROP TABLE IF EXISTS nosuch",
-    "PRAGMA foreign_keys=ON",
-    "INSERT INTO t VALUES(2, 'b'); -- nothing left to run",
-  ])("a query request returns an empty result for the no-op %s", (sql) => {
-    expect(database.query([sql])).toBe('{"results":[{}]}');
-  });
+  test.each(["CREATE TABLE IF NOT EXISTS t(x)", "DROP TABLE IF EXISTS nosuch", "PRAGMA foreign_keys=ON"])(
+    "a query request returns an empty result for the no-op %s",
+    (sql) => {
+      expect(database.query([sql])).toBe('{"results":[{}]}');
+    },
+  );
 
   test("a query request allows EXPLAIN of a write, and continues after a failing statement", () => {
     expect(database.query(["EXPLAIN INSERT INTO t VALUES(2, 'b')"])).toContain('"columns":["addr","opcode"');
@@ -50,7 +49,8 @@ describe("classifying /db/request bodies as read-only", () => {
     [["SELECT 1", "", "-- nothing", "PRAGMA user_version", "BEGIN", "COMMIT"], true],
     [["EXPLAIN INSERT INTO t VALUES(3, 'c')"], true],
     [["EXPLAIN QUERY PLAN DELETE FROM t"], true],
-    [["SELECT 1; DELETE FROM t"], true],
+    [["SELECT 1; DELETE FROM t"], false],
+    [["SELECT 1; BEGIN; SELECT * FROM nosuch; -- DELETE FROM t"], true],
     [["PRAGMA query_only=0", "DELETE FROM t"], true], // rejected without reaching the writer
     [["SELECT 1", "DELETE FROM t"], false],
     [["DELETE FROM t; SELECT 1"], false],

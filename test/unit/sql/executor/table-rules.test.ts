@@ -47,6 +47,12 @@ function open(): TestDatabase {
 }
 
 describe("table rules", () => {
+  test("apply to a write in the middle of a string", () => {
+    const database = open();
+    expect(database.request(["SELECT 1; UPDATE secret SET word = 'x'; SELECT 2"], editor)).toContain("not authorized");
+    expect(database.query(["SELECT word FROM secret"])).toContain("hush");
+  });
+
   test.each<[string, Options, string]>([
     ["SELECT count(*) FROM Secret", application, "read table secret"],
     ["SELECT open.id FROM open NATURAL JOIN secret", application, "read table secret"],

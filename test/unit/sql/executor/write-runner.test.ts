@@ -63,8 +63,8 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
   });
 
   test.each([
-    ["a trailing comment", "INSERT INTO t VALUES(1, 1); -- note", "{}"],
-    ["an extra semicolon", "INSERT INTO t VALUES(1, 1);;", "{}"],
+    ["a trailing comment", "INSERT INTO t VALUES(1, 1); -- note", inserted(1)],
+    ["an extra semicolon", "INSERT INTO t VALUES(1, 1);;", inserted(1)],
     ["a trailing newline", "INSERT INTO t VALUES(1, 1);\n", inserted(1)],
     ["trailing whitespace of every kind", "INSERT INTO t VALUES(1, 1); \t\r\n\f\v", inserted(1)],
     ["a comment before the semicolon", "INSERT INTO t VALUES(1, 1) /* note */;", inserted(1)],
@@ -169,7 +169,7 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
     expect(rows(made)).toBe("null");
   });
 
-  test("/db/request treats a multi-statement string as a read or write according to its first statement", () => {
+  test("/db/request returns rows or counters for a multi-statement string according to its first statement", () => {
     const made = database();
     expect(
       send(made, "request", ["SELECT 1; INSERT INTO t VALUES(1, 1)", "INSERT INTO t VALUES(2, 2); SELECT 1"]),

@@ -1,0 +1,106 @@
+import { describe, expect, test } from "vitest";
+import { startSqlite, type TestDatabase } from "./database.ts";
+import { duplicate, entries, inserted, openTableT, rows } from "./table-t.ts";
+
+const sqlite = await startSqlite();
+const database = (): TestDatabase => openTableT(sqlite, false, []);
+const insert = (id: number): string => `INSERT INTO t VALUES(${id}, ${id})`;
+const idEntry = (id: number): string => `{"columns":["id"],"types":["integer"],"values":[[${id}]]}`;
+const newest = "SELECT max(id) AS id FROM t";
+const refused = '{"error":"attempt to change database via query operation"}';
+const comments = ["; -- note", ";--", "; /* ; DELETE FROM t */\n", "; /* open", ";; -- a\n/* b */ ;"];
+
+describe("the text after a string's last statement", () => {
+  test.each(comments)("%j doesn't hide the rows of a query", (ending) => {
+    const made = database();
+    const body = [`SELECT 1 AS id${ending}`, [`/* first */; SELECT ?; SELECT ? AS id${ending}`, 1, 2]];
+    for (const answer of [made.query(body), made.request(body), made.inGroup("request", body)])
+      expect(answer).toBe(entries(idEntry(1), idEntry(2)));
+  });
+
+  test.each([...comments, ";;", "; ;\n"])("%j changes neither the effect nor the result of a write", (ending) => {
+    const made = database();
+    const returning = (id: number): string[] => [`${insert(id)} RETURNING id${ending}`];
+    expect(made.execute(returning(1))).toBe(entries(idEntry(1)));
+    expect(made.request(returning(2), { transaction: true })).toBe(entries(idEntry(2)));
+    expect(made.inGroup("execute", returning(3))).toBe(entries(idEntry(3)));
+    expect(made.execute([insert(4) + ending])).toBe(entries(inserted(4)));
+    expect(made.query(returning(5))).toBe(entries(refused));
+    expect(made.request([`BEGIN${ending}`, insert(6), `ROLLBACK${ending}`])).not.toContain("error");
+    expect(rows(made)).toBe('"1,2,3,4"');
+  });
+});
+
+describe("a string that returns rows and contains a write", () => {
+  test.each([
+    `${insert(1)} RETURNING id; ${insert(2)}`,
+    `BEGIN; ${insert(1)}; ${insert(2)}; COMMIT`,
+    `-- first\n;SELECT ';';; ${insert(1)} RETURNING id; /**/ WITH c AS (SELECT 2, 2) INSERT INTO t SELECT * FROM c`,
+    `SAVEPOINT a; ${insert(3)}; ROLLBACK TO a; ${insert(1)}; ${insert(2)}; RELEASE a`,
+    `PRAGMA foreign_keys=ON; CREATE TABLE u AS SELECT 1, 1; INSERT INTO t SELECT * FROM u; ${insert(2)}`,
+    `DROP TRIGGER IF EXISTS g; CREATE TRIGGER g AFTER INSERT ON t BEGIN ${insert(2)}; END; ${insert(1)}`,
+  ])("runs all its statements, or fails as a query: %s", (script) => {
+    const made = database();
+    const body = [`${script}; ${newest}`];
+    expect(made.query(body)).toBe(entries(refused));
+    expect(made.write("query", body)).toBe(entries(refused));
+    expect(made.request(body)).toBe(entries(idEntry(2)));
+    expect(rows(made)).toBe('"1,2"');
+  });
+
+  test.each([
+    ["PRAGMA user_version=7", "PRAGMA user_version", "7"],
+    ['PRAGMA main."application_id"(-7)', "PRAGMA application_id", "-7"],
+    ["ANALYZE", "SELECT count(*) FROM sqlite_stat1", "1"],
+    ["PRAGMA optimize=0x10002", "SELECT count(*) FROM sqlite_stat1", "1"],
+    ["PRAGMA auto_vacuum=2; VACUUM", "PRAGMA auto_vacuum", "2"],
+    ["REINDEX", newest, "1"],
+  ])("%s counts as a write", (sql, check, expected) => {
+    const made = openTableT(sqlite, false, [insert(1)]);
+    const body = [`SELECT 1; ${sql}; ${newest}`];
+    expect(made.query(body)).toBe(entries(refused));
+    expect(made.request(body)).toBe(entries(idEntry(1)));
+    expect(rows(made, check)).toBe(expected);
+  });
+
+  test("gives each statement its own parameters", () => {
+    const made = database();
+    const sql = "INSERT INTO t VALUES(?, 1) RETURNING id; SELECT ?; INSERT INTO t VALUES(?, 2) RETURNING id";
+    expect(made.inGroup("execute", [[sql, 4, 5, 6]])).toBe(entries(idEntry(6)));
+    expect(rows(made)).toBe('"4,6"');
+  });
+
+  test("stops at its first error, which rolls back a transaction", () => {
+    const made = database();
+    const failing = `SELECT 1; ${insert(1)}; INSERT INTO t VALUES(1, 9); ${insert(2)}`;
+    expect(made.request([failing], { transaction: true })).toBe(entries(duplicate));
+    expect(made.request([`BEGIN; ${failing}; COMMIT`])).toBe(entries(duplicate));
+    expect(made.request([`SELECT json('{'); ${insert(3)}`])).toContain("malformed JSON");
+    expect(rows(made)).toBe("null");
+    expect(made.request([failing])).toBe(entries(duplicate));
+    expect(rows(made)).toBe('"1"');
+  });
+
+  test("still works as a query if the write has nothing to do", () => {
+    expect(database().query(["CREATE TABLE IF NOT EXISTS t(x); SELECT 1 AS id"])).toBe(entries(idEntry(1)));
+  });
+});
+
+describe("a string without a write", () => {
+  test("begins and ends the transaction of another string's write", () => {
+    const made = database();
+    expect(made.request(["BEGIN; SELECT 1", insert(1), "ROLLBACK; SELECT 1"])).not.toContain("error");
+    expect(made.request(["BEGIN", insert(2), "SELECT 1; COMMIT; SELECT 1"])).not.toContain("error");
+    expect(rows(made)).toBe('"2"');
+  });
+
+  test.each(["SELECT json('{')", "BEGIN", "COMMIT", "BEGIN IMMEDIATE", "EXPLAIN DELETE FROM t", "PRAGMA user_version"])(
+    "otherwise runs only its last statement, as in rqlite: %s",
+    (skipped) => {
+      const made = database();
+      const body = [`SELECT 1; ${skipped}; SELECT 2 AS id`];
+      for (const answer of [made.query(body), made.request(body), made.write("request", body)])
+        expect(answer).toBe(entries(idEntry(2)));
+    },
+  );
+});
