@@ -13,6 +13,7 @@ import { dirname, join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import { gzipSync } from "node:zlib";
+import { protocolTexts } from "../../src/core/base/mod.ts";
 import { EntryKind, entryHeaderBytes, hasDifferences } from "../../src/core/storage/log/mod.ts";
 import { adminToken, clusterKey } from "../../test/support/cluster-key.ts";
 import { MemberProcess } from "../../test/support/cluster-process.ts";
@@ -194,7 +195,11 @@ async function awaitCommitMarks(
   headers: Headers = {},
 ): Promise<void> {
   const { store } = JSON.parse(await (await fetch(`${leader.url}/status`, { headers })).text());
-  for (const { dir } of nodes) while ((await markedIndex(dir)) < store.raft.commit_index) await setTimeout(100);
+  for (const { dir } of nodes) {
+    // A node that has just joined has no mark yet.
+    while (!existsSync(join(dir, "committed"))) await setTimeout(100);
+    while ((await markedIndex(dir)) < store.raft.commit_index) await setTimeout(100);
+  }
 }
 
 /** Writes a checkpoint and then more entries, which the log keeps as differences of pages. */
@@ -218,6 +223,39 @@ async function fill(node: MemberProcess): Promise<Held> {
 }
 
 const adminHeaders = { authorization: `Bearer ${adminToken}` };
+
+/** Retries a write of another cluster, and returns its body with the provisional ticket that a new cluster offers for it. */
+async function provisionalWrite(node: MemberProcess, database: string): Promise<object> {
+  const key = `quolite-at-${randomBytes(12).toString("hex")}${protocolTexts.renewalMark}`;
+  const bodyWith = (ticket: string) => ({ once: [key + ticket, 1], request: ["CREATE TABLE retried(n)"] });
+  const response = await fetch(`${node.url}/db/execute?db=${database}`, {
+    method: "POST",
+    headers: { "content-type": "application/json", ...adminHeaders },
+    body: JSON.stringify(bodyWith("ffffffff".padEnd(23, "0"))),
+  });
+  const text = await response.text();
+  const ticket = /ticket (\w{8}f\w{14}) /.exec(text)?.[1];
+  if (ticket === undefined) throw new Error(`expected the offer of a provisional ticket, found ${text}`);
+  return bodyWith(ticket);
+}
+
+/**
+ * Loads a database before the node has any receipt, so that the next checkpoint saves an early load mark. Returns two writes that have
+ * not run, by the names of their databases. The load has ended the ticket of only one.
+ */
+async function loadEarly(node: MemberProcess): Promise<Record<string, object>> {
+  const writes: Record<string, object> = {};
+  for (const name of ["loaded", "untouched"]) {
+    await post(node, `/databases/${name}`, {}, "POST", adminHeaders);
+    await post(node, `/db/execute?db=${name}`, ["CREATE TABLE orders(item)"], "POST", adminHeaders);
+    writes[name] = await provisionalWrite(node, name);
+  }
+  const backup = await fetch(`${node.url}/db/backup?db=untouched`, { headers: adminHeaders });
+  const body = await backup.arrayBuffer();
+  const response = await fetch(`${node.url}/db/load?db=loaded`, { method: "POST", headers: adminHeaders, body });
+  if (!response.ok) throw new Error(`${node.id} /db/load: ${response.status} ${await response.text()}`);
+  return writes;
+}
 
 /** Creates tokens with and without table rules before and after a checkpoint, and withdraws one. Returns their secrets. */
 async function createTokens(node: MemberProcess): Promise<Record<string, string>> {
@@ -306,6 +344,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     writeFileSync(join(tempDir, "cluster.key"), clusterKey);
     const keyFlags = ["-cluster-key", join(tempDir, "cluster.key")];
     await secured.start(keyFlags);
+    const provisionalWrites = await loadEarly(secured);
     const device = await create("device", clusterPorts[1]);
     await device.start([...keyFlags, "-raft-non-voter", "-raft-outbound-only", "-join", secured.raftAddress]);
     const tokens = await createTokens(secured);
@@ -339,7 +378,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     const features = { hasPlaces: true, hasCommitMarks: true, hasMigrationRecord: true, hasDevice: true };
     writeFileSync(
       join(target, "content.json"),
-      `${JSON.stringify({ contentSql, content, databases, held, tokens, ...features, migrations }, null, 2)}\n`,
+      `${JSON.stringify({ contentSql, content, databases, held, tokens, provisionalWrites, ...features, migrations }, null, 2)}\n`,
     );
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));

@@ -34,6 +34,7 @@ const Content = z.object({
       sensor: z.string().optional(),
     })
     .optional(),
+  provisionalWrites: z.object({ loaded: z.unknown(), untouched: z.unknown() }).optional(),
   migrations: texts.optional(),
   hasPlaces: z.boolean().optional(),
   hasCommitMarks: z.boolean().optional(),
@@ -185,7 +186,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     },
   );
 
-  const { tokens, hasCommitMarks, hasDevice } = contentOf(release);
+  const { tokens, provisionalWrites, hasCommitMarks, hasDevice } = contentOf(release);
   if (tokens !== undefined) {
     test("access tokens in a data directory from an earlier release keep their permissions", async () => {
       const tempDir = workspace();
@@ -211,6 +212,20 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
       expect((await send(analyst, "/db/query?db=acme", "SELECT * FROM readings")).text).toContain("[[21]]");
       expect((await send(sensor, "/db/execute", insert)).text).toContain("may not");
       expect((await send(analyst, "/db/query?db=acme", select)).text).toContain("may not");
+    });
+  }
+
+  if (provisionalWrites !== undefined) {
+    test("a provisional ticket from an earlier release stays valid unless its database was loaded", async () => {
+      const tempDir = workspace();
+      unpack(release, "secured", tempDir);
+      const node = await member("secured", "node", tempDir, 19_411);
+      await node.start(clusterKeyFlags());
+      const retry = (name: "loaded" | "untouched") => asAdmin(node, `/db/execute?db=${name}`, provisionalWrites[name]);
+      await expect(retry("loaded")).rejects.toThrow(/409 .* was carried out is unknown\n$/);
+      await retry("untouched");
+      const { results } = await asAdmin(node, "/db/query?db=untouched", ["SELECT count(*) FROM retried"]);
+      expect(results).toMatchObject([{ values: [[0]] }]);
     });
   }
 

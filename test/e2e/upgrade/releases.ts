@@ -5,8 +5,9 @@ export const releaseCommits = {
   "0.3.0": "b848e083",
   "0.4.0": "8b73869d",
   "0.5.0": "9c5b919e",
+  "0.6.0": "ddec83c4",
 } as const;
 export type Version = keyof typeof releaseCommits;
 
 export const versions = Object.keys(releaseCommits) as readonly Version[];
-export const lastVersion: Version = "0.5.0";
+export const lastVersion: Version = "0.6.0";

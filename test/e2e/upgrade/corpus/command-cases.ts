@@ -39,6 +39,7 @@ const wrongFlags = [
   ["-bootstrap-expect", "3", "-raft-non-voter"],
   ["one", "two"],
   ["-memory-max", "512XB"],
+  ["-raft-outbound-only"],
 ];
 
 /** Flags whose effects `flagEffects` shows, in each form that Go's syntax allows. */
@@ -139,6 +140,22 @@ async function migrateAnswers(stage: Stage): Promise<readonly Answer[]> {
     read("SELECT * FROM tags, pragma_user_version"),
     call("PATCH", "/databases/acme", { body: '{"release":true}' }),
   ];
+  return [...answers, ...(await runHttpCases(port, cases)).map(answerOf), ...(await mergeAnswers(stage, port))];
+}
+
+/** Returns the answers of `quolite migrate` after a merge has put a step with a down section between the applied ones. */
+async function mergeAnswers(stage: Stage, port: number): Promise<readonly Answer[]> {
+  stage.file("steps/1_users.sql", "-- migrate:up\nCREATE TABLE users(name);\n-- migrate:down\nDROP TABLE users;\n");
+  const answers: Answer[] = [];
+  for (const flag of ["-dry-run", "-out-of-order"]) {
+    const command = [...stage.subject.program, "migrate", "-url", `http://127.0.0.1:${port}`, flag, "steps"];
+    answers.push(outputAnswer(`quolite migrate ${flag} after a merge`, await run(stage, command)));
+  }
+  const cases = [
+    read("SELECT name, hash FROM quolite_migrations"),
+    read("SELECT name, type FROM pragma_table_info('quolite_migrations')"),
+    read("SELECT name FROM sqlite_schema"),
+  ];
   return [...answers, ...(await runHttpCases(port, cases)).map(answerOf)];
 }
 
@@ -231,6 +248,26 @@ const namedScripts: readonly Script[] = [
   { name: "-d", args: ["-d", "acme", ".tables"] },
 ];
 
+/** These run last, so that they change no response that an earlier release has recorded. */
+const lastScripts: readonly Script[] = [
+  { name: ".activity, .cancel and .top", input: [".activity", ".cancel none", ".top reset", ".top", ".top db"] },
+  {
+    name: "statements that are split as in sqlite3",
+    input: [
+      "# a comment",
+      "SELECT 1 +",
+      "1",
+      "GO",
+      "SELECT 2 +",
+      "2",
+      "/",
+      "EXPLAIN QUERY PLAN",
+      "DELETE FROM prices;",
+      "SELECT count(*) FROM prices;",
+    ],
+  },
+];
+
 /** Runs the scripts one after the other against one node. */
 export async function shellAnswers(stage: Stage): Promise<readonly Answer[]> {
   const { port } = await stage.node("n1");
@@ -261,6 +298,6 @@ export async function shellAnswers(stage: Stage): Promise<readonly Answer[]> {
     rqlite,
   );
   await runHttpCases(port, [post("/databases/acme")]);
-  for (const script of namedScripts) await runScript(script);
+  for (const script of [...namedScripts, ...lastScripts]) await runScript(script);
   return answers;
 }

@@ -263,8 +263,11 @@ const databases: readonly HttpCase[] = [
   post("/erase"),
   get("/activity"),
   call("DELETE", "/activity/none"),
-  get("/statements?sort=calls&by=db"),
+  // Only empty statistics are the same in every run.
   call("DELETE", "/statements"),
+  get("/statements?sort=calls&by=db"),
+  // Threads report their statistics with a delay, so this runs long before `workload` looks for it.
+  read("SELECT count(*) FROM orders", "&db=acme"),
   post("/db/leases"),
   post("/db/leases/1"),
   call("DELETE", "/db/leases/1"),
@@ -302,6 +305,18 @@ const settings: readonly HttpCase[] = ["", "&pragmas=case_sensitive_like", "&pra
   get(`/db/watch?q=SELECT+'a'+LIKE+'A'${query}`, { until: /"result".*\n/, headers: ndjson }),
 );
 
+/** Finds a statement in the statistics, and ends a transaction that holds the write lock. */
+const workload: readonly HttpCase[] = [
+  ...["?db=acme&limit=1", "?db=acme&by=db"].map((query) => get(`/statements${query}`, members)),
+  get("/statements?sort=colour"),
+  begin(""),
+  post("/db/execute?tx={TX}&seq=1", ["INSERT INTO for_the_checkpoint VALUES(1)"]),
+  get("/activity", { ...members, name: "the activity of a transaction", keep: { ACTIVITY: /"id":"(n1-[^"]+)"/ } }),
+  call("DELETE", "/activity/{ACTIVITY}"),
+  post("/db/transaction/commit?tx={TX}&seq=2", "", { name: "the commit of a canceled transaction" }),
+  read("SELECT count(*) FROM for_the_checkpoint"),
+];
+
 /** rqlite's API and its additions, on a node with default flags. */
 export const apiCases: readonly HttpCase[] = [
   ...writes,
@@ -312,6 +327,7 @@ export const apiCases: readonly HttpCase[] = [
   ...databases,
   ...operations,
   ...settings,
+  ...workload,
 ];
 
 /** Requests to the follower `n2` of the leader `n1`. */

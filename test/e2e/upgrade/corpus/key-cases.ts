@@ -34,6 +34,19 @@ const tokens: readonly HttpCase[] = [
   read("SELECT name FROM sqlite_tokens WHERE name IN ('reader', 'reports', 'shop') ORDER BY 1"),
 ];
 
+const tableRules: readonly HttpCase[] = [
+  post("/db/execute", ["CREATE TABLE readings(celsius)"]),
+  post("/tokens/sensor", { perms: ["query", "execute"], tables: { readings: ["insert"] } }, secret),
+  ...["INSERT INTO readings VALUES(21)", "DELETE FROM readings", "SELECT * FROM readings", "DROP TABLE readings"].map(
+    (sql) => withToken(post("/db/request", [sql], { name: sql })),
+  ),
+  post("/tokens/analyst", { perms: ["query"], tables: { "*": ["read"], t: [] } }, secret),
+  ...[read("SELECT * FROM readings"), count(), pipeline("SELECT n FROM t"), get("/activity")].map(withToken),
+  post("/tokens/odd", { perms: ["query"], tables: { t: ["fly"] } }),
+  post("/tokens/unlimited?tables=t", { perms: ["query"] }),
+  get("/tokens"),
+];
+
 const envelope = (seq: number): HttpCase =>
   post("/db/execute", { once: ["a-client", seq], request: ["INSERT INTO t(n) VALUES(10)"] });
 
@@ -95,5 +108,6 @@ export const keyCases: readonly HttpCase[] = [
     withToken(count()),
     get("/tokens"),
     get("/status?key=cluster_key", { form: "members" }),
+    ...tableRules,
   ].map(asAdmin),
 ];

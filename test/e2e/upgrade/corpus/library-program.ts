@@ -46,6 +46,10 @@ async function first<T>(items: AsyncIterable<T>): Promise<T | undefined> {
 
 const steps = ["CREATE TABLE tags(name TEXT)", "INSERT INTO tags VALUES('new')"];
 
+const stepNamed = (name: string) => ({ name, sql: `CREATE TABLE ${name}(x)` });
+const branchSteps = ["users", "posts"].map(stepNamed);
+const mergedSteps = ["users", "likes", "posts"].map(stepNamed);
+
 async function use(place: string, db: Database): Promise<void> {
   const calls: Record<string, () => unknown> = {
     exec: () =>
@@ -135,6 +139,15 @@ async function use(place: string, db: Database): Promise<void> {
         await db.database("shop-1").query("SELECT * FROM tags"),
       ];
     },
+    "named migration steps": async () => (await db.databases.create("blog")).migrate(branchSteps),
+    "a merged migration step": () => db.database("blog").migrate(mergedSteps),
+    outOfOrder: () => db.database("blog").migrate(mergedSteps, { outOfOrder: true }),
+    allowAhead: () => db.database("blog").migrate(branchSteps, { allowAhead: true }),
+    repair: () => db.database("blog").migrate(branchSteps, { repair: 2 }),
+    copyStatus: async () => {
+      const status = await db.copyStatus();
+      return { ...status, ageMs: typeof status.ageMs };
+    },
     close: () => db.close(),
     "a call after close": () => db.query("SELECT 1"),
   };
@@ -157,5 +170,9 @@ await note("an unknown option", () => library.open({ memory: true, ...{ colour: 
 await note("a database in memory with a schema", async () => {
   const db = await library.open({ memory: true, schema: "CREATE TABLE IF NOT EXISTS s(x)" });
   return db.query("SELECT name FROM sqlite_schema").finally(() => db.close());
+});
+await note("level and freshness", async () => {
+  const db = await (await load("/client")).open({ url: process.argv[2], level: "none", freshness: "1h" });
+  return db.query("SELECT * FROM tags").finally(() => db.close());
 });
 console.log(JSON.stringify(answers));
