@@ -116,6 +116,21 @@ describe.each([
     return commits / rounds;
   }
 
+  test("an INSERT that skips rows keeps its consecutive IDs in a late replay, and conflicts if it skips fewer there", async () => {
+    await db.exec("CREATE TABLE tag(id INTEGER PRIMARY KEY, name UNIQUE); INSERT INTO tag(name) VALUES('old')");
+    const insert = (name: string): string =>
+      `INSERT OR IGNORE INTO tag(name) VALUES('${name}1'), ('old'), ('${name}2')`;
+    const [first, second] = [await begin(db), await begin(db)];
+    await first.tx.execute(insert("a"));
+    await second.tx.execute(insert("b"));
+    await db.execute(insert("c"));
+    expect(await first.end()).toBe(true);
+    await db.execute("DELETE FROM tag WHERE name = 'old'");
+    expect(await second.end()).toBe(false);
+    expect((await rowsOf(db, "SELECT * FROM tag ORDER BY id")).join(" ")).toBe("2,a1 3,a2 6,c1 7,c2");
+    await db.exec("DROP TABLE tag");
+  });
+
   test("randomly generated overlapping transactions are serializable, and most of them commit", {
     timeout: seeds * 10_000,
   }, async () => {

@@ -1,13 +1,21 @@
 import { joinBytes } from "../../base/mod.ts";
-import { foldCase, type InsertColumns, insertedTable, quotedName, WordReader, withRowIds } from "../words/mod.ts";
+import {
+  foldCase,
+  type InsertColumns,
+  insertedTable,
+  quotedName,
+  WordReader,
+  withRowIds,
+  wordFinder,
+} from "../words/mod.ts";
 import type { RowIds, SqlStatement, StatementTape } from "./api.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ObservedWrites } from "./observed-writes.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
 import { HookedRow } from "./row-change.ts";
-import type { RowIdSequence } from "./row-id-sequences.ts";
+import type { RowIdBlock, RowIdSequence } from "./row-id-sequences.ts";
 import type { Statement } from "./statement.ts";
-import { hasBeforeTrigger, planOf, type StatementPlan } from "./statement-plan.ts";
+import { hasBeforeTrigger, insertsRowByRow, planOf, type StatementPlan } from "./statement-plan.ts";
 import { textRows } from "./text-rows.ts";
 
 /** The SQL function through which a rewritten INSERT passes the ID of each row. */
@@ -16,6 +24,7 @@ export const rowIdFunction = "sqlite_reserved_id";
 const rewrittenBytesMax = 128 * 1024;
 /** A transaction with more statements before the node's first reservation is assumed to depend on the order of all rows. */
 const postponedMax = 256;
+const hasIgnore = wordFinder(["ignore"]);
 const encoder = new TextEncoder();
 
 type Owner = NativeConnection & { readonly observed: ObservedWrites | null };
@@ -25,13 +34,24 @@ interface Table extends InsertColumns {
   /** Queries the ID after which SQLite would continue. */
   readonly largestSql: string;
   readonly existsSql: string;
+  readonly isAutoincrement: boolean;
+  /** False if it certainly has no constraint with `ON CONFLICT IGNORE`. */
+  readonly maySkipRows: boolean;
 }
 
-/** What is known about a prepared INSERT. `sql` is its rewritten form for `table`. */
+/** An INSERT that passes its IDs through `rowIdFunction`. */
+interface Rewritten {
+  readonly sql: Uint8Array;
+  readonly rowCount: number;
+  /** True if the ID of a skipped row goes to the next one, as in SQLite without AUTOINCREMENT. */
+  readonly reusesIds: boolean;
+}
+
+/** What is known about a prepared INSERT. `rewritten` is its form for `table`. */
 interface KnownInsert {
   readonly name: string;
   table: Table | null;
-  sql: Uint8Array | null;
+  rewritten: Rewritten | null;
 }
 
 /** The rewritten INSERT that is about to run, or is running. */
@@ -48,6 +68,28 @@ interface Insert {
   largest: bigint;
   /** True until SQLite has computed the ID that BEFORE INSERT triggers see. It computes the row's ID again afterwards. */
   isForTrigger: boolean;
+  /** The number of rows that have not asked for their ID yet. */
+  rowsLeft: number;
+  /** Null until a row needs an ID. Once the sequence has `refused`, SQLite numbers the remaining rows. */
+  block: RowIdBlock | "refused" | null;
+  readonly reusesIds: boolean;
+  /** With `reusesIds`: the ID of the current row, which is spent only if the row is stored. */
+  offered: bigint | null;
+  /** In a replay: the IDs that no further row can get. */
+  readonly spent: Set<bigint>;
+}
+
+function spend(insert: Insert, id: bigint): void {
+  if (id > insert.largest) insert.largest = id;
+  if (insert.replayed.length > 0) insert.spent.add(id);
+}
+
+/** Returns the row's ID in the original run. If a row that was skipped then has kept that ID now, the remaining rows need new ones. */
+function replayedId({ replayed, spent }: Insert): bigint | null {
+  const id = replayed.pop();
+  if (id !== undefined && !spent.has(id)) return id;
+  replayed.length = 0;
+  return null;
 }
 
 /**
@@ -66,6 +108,9 @@ function isRowOfVirtual(change: string, { virtualWrite }: StatementPlan, isRepla
  * Takes a connection's new row IDs from shared sequences. SQLite would give the same next ID to all transactions on one snapshot, and
  * clients see that ID, so any two inserts into a table would conflict. A reserved ID may commit below a newer one, unless a write has
  * relied on the order of the table's rows in the meantime.
+ *
+ * ORMs count back from the last ID of an INSERT to find the others. So the first row that needs an ID reserves a block for all remaining
+ * rows, and the statement gives back what it has not used.
  */
 export class ReservedRowIds implements RowIds {
   source: RowIds["source"] = "sqlite";
@@ -165,6 +210,8 @@ export class ReservedRowIds implements RowIds {
     const { heap, shared, database, number, observed, isAborted, tenant, attached } = this.#connection;
     if (this.#row !== null && observed?.isOn !== true && !isAborted)
       heap.exports.sqlite3_preupdate_hook(database, 0, number);
+    const { insert } = this;
+    if (insert !== null && insert.block !== null && insert.block !== "refused") insert.sequence?.giveBack(insert.block);
     this.insert = this.#row = null;
     if (!this.#hasWritten) return;
     for (const key of this.#ordered) shared.sequences.find(key)?.fixOrder();
@@ -203,11 +250,12 @@ export class ReservedRowIds implements RowIds {
     const version = this.#integer("PRAGMA main.schema_version");
     const table = version === null ? null : this.#table(name, `${version} ${schemaChanges}`);
     if (table !== known.table) {
-      const pieces = table && withRowIds(sql, table, rowIdFunction);
-      [known.table, known.sql] = [table, pieces && joinBytes(pieces)];
+      known.rewritten = table && this.#rewritten(sql, table);
+      known.table = table;
     }
-    const largest = table && known.sql && this.#integer(table.largestSql);
-    if (version === null || table === null || largest === null) return null;
+    const { rewritten } = known;
+    const largest = table && rewritten && this.#integer(table.largestSql);
+    if (version === null || table === null || rewritten === null || largest === null) return null;
     const schema = (BigInt(settings.identity) << 10n) ^ version;
     if (this.source === "reserved")
       sequence = this.#hold(shared.sequences.use(key, schema, () => this.#keyOf(tenant?.name, "")));
@@ -218,15 +266,36 @@ export class ReservedRowIds implements RowIds {
       id > largest || (isOwn && id > (voided ?? id) && this.#integer(table.existsSql, id) === 0n);
     const replayed = original?.rowIds.every(isFree) === true ? original.rowIds.toReversed() : [];
     if (tape !== null) tape.record.generation = sequence?.generation ?? 0n;
-    const [own, isForTrigger] = [new Set(isOwn ? replayed : []), table.hasBeforeTrigger];
-    this.insert = { table: name, sequence, tape, replayed, own, previous: largest, largest, isForTrigger };
-    return known.sql;
+    this.insert = {
+      table: name,
+      sequence,
+      tape,
+      replayed,
+      own: new Set(isOwn ? replayed : []),
+      previous: largest,
+      largest,
+      isForTrigger: table.hasBeforeTrigger,
+      rowsLeft: rewritten.rowCount,
+      block: null,
+      reusesIds: rewritten.reusesIds,
+      offered: null,
+      spent: new Set(),
+    };
+    return rewritten.sql;
+  }
+
+  #rewritten(sql: Uint8Array, table: Table): Rewritten | null {
+    const insert = withRowIds(sql, table, rowIdFunction);
+    if (insert === null) return null;
+    const { pieces, rowCount } = insert;
+    const mayReuse = rowCount > 1 && !table.isAutoincrement && (insert.maySkipRows || table.maySkipRows);
+    return { sql: joinBytes(pieces), rowCount, reusesIds: mayReuse && insertsRowByRow(this.#connection, sql) };
   }
 
   #know(statement: SqlStatement, sql: Uint8Array): KnownInsert | null {
     if (!this.#known.has(statement)) {
       const name = insertedTable(new WordReader(sql));
-      this.#known.set(statement, name === null ? null : { name, table: null, sql: null });
+      this.#known.set(statement, name === null ? null : { name, table: null, rewritten: null });
     }
     return this.#known.get(statement) ?? null;
   }
@@ -239,14 +308,32 @@ export class ReservedRowIds implements RowIds {
       insert.isForTrigger = false;
       return given;
     }
-    const known = given ?? insert.replayed.pop();
-    const id = known ?? insert.sequence?.next(insert.largest, this.#isLargestCommitted(insert)) ?? null;
+    const id = given ?? replayedId(insert) ?? this.#nextId(insert);
+    insert.rowsLeft--;
     if (id === null) return null;
     this.#gave(insert.table, id);
-    if (known === undefined) insert.own.add(id);
+    const { block } = insert;
+    if (block !== null && block !== "refused" && id >= block.first && id <= block.last) {
+      insert.own.add(id);
+      if (id > block.used) block.used = id;
+    }
     if (given === null) insert.tape?.record.rowIds.push(id);
-    if (id > insert.largest) insert.largest = id;
+    if (insert.reusesIds) insert.offered = id;
+    else spend(insert, id);
     return id;
+  }
+
+  /** A statement needs a second block only if an explicit ID has jumped ahead. */
+  #nextId(insert: Insert): bigint | null {
+    const { block, largest, rowsLeft, sequence } = insert;
+    if (block === "refused") return null;
+    const current =
+      block !== null && largest < block.last
+        ? block
+        : sequence?.reserve(BigInt(Math.max(1, rowsLeft)), largest, this.#isLargestCommitted(insert));
+    insert.block = current ?? "refused";
+    if (!current) return null;
+    return largest < current.first ? current.first : largest + 1n;
   }
 
   /** Only parallel transactions keep track of the IDs that a rollback would take away. */
@@ -265,6 +352,7 @@ export class ReservedRowIds implements RowIds {
       this.#watched.set(tableName, sequence);
     }
     const { insert } = this;
+    if (insert?.offered === id) spend(insert, id);
     if (insert?.sequence?.generation !== sequence?.generation || insert?.own.has(id) !== true) sequence?.taken(id);
     else if (insert.tape !== null && id < insert.previous) insert.tape.record.isLate = true;
   }
@@ -313,7 +401,7 @@ export class ReservedRowIds implements RowIds {
   #describe(name: string): Table | null | undefined {
     const connection = this.#connection;
     const [quoted, isNamed] = [quotedName(name), `name = '${name.replaceAll("'", "''")}' COLLATE NOCASE`];
-    const stored = textRows(connection, `SELECT 1 FROM main.sqlite_schema WHERE rootpage > 0 AND ${isNamed}`);
+    const stored = textRows(connection, `SELECT sql FROM main.sqlite_schema WHERE rootpage > 0 AND ${isNamed}`);
     const info = textRows(connection, `PRAGMA main.table_xinfo(${quoted})`);
     const indexes = textRows(connection, `PRAGMA main.index_list(${quoted})`);
     if (!stored.ok || !info.ok || !indexes.ok) return undefined;
@@ -331,6 +419,8 @@ export class ReservedRowIds implements RowIds {
       columns: all.filter(({ hidden }) => hidden === "0").map(({ name }) => name),
       key: hasKeyIndex ? null : (all.find(({ key }) => key === "1")?.name ?? null),
       hasBeforeTrigger: isTriggered,
+      isAutoincrement,
+      maySkipRows: hasIgnore(stored.value[0]?.[0] ?? ""),
       largestSql: isAutoincrement ? `SELECT max(ifnull((${largest}), 0), ifnull((${given}), 0))` : largest,
       existsSql: `SELECT count(*) FROM main.${quoted} WHERE _rowid_ = ?`,
     };

@@ -12,6 +12,14 @@ const followedMax = 1024n;
 /** SQLite chooses the IDs beyond this one itself, because it has a fallback for when they run out. */
 const idMax = 2n ** 63n - 2n ** 32n;
 
+/** Consecutive IDs that belong to one statement. */
+export interface RowIdBlock {
+  readonly first: bigint;
+  readonly last: bigint;
+  /** The highest ID that a row has got. */
+  used: bigint;
+}
+
 /**
  * The counter from which all threads take the row IDs of one table. Nothing is stored on disk, because losing a sequence only causes
  * conflicts: the writer checks each reserved ID before it uses it.
@@ -35,11 +43,18 @@ export class RowIdSequence {
     if (Atomics.load(this.#slot, Field.generation) === this.generation) Atomics.add(this.#slot, Field.holders, change);
   }
 
-  /** Returns an ID above `largest` that nobody else has got, or null if there is none. `isCommitted` refers to `largest`. */
-  next(largest: bigint, isCommitted: boolean): bigint | null {
+  /** Returns `count` IDs above `largest` that nobody else has got, or null if there are none. `isCommitted` refers to `largest`. */
+  reserve(count: bigint, largest: bigint, isCommitted: boolean): RowIdBlock | null {
     if (largest >= idMax || !(isCommitted || this.#isNear(largest))) return null;
     this.#raise(Field.last, largest);
-    return Atomics.add(this.#slot, Field.last, 1n) + 1n;
+    const before = Atomics.add(this.#slot, Field.last, count);
+    return { first: before + 1n, last: before + count, used: before };
+  }
+
+  /** Takes back the unused end of a block, unless somebody has got later IDs. */
+  giveBack({ last, used }: RowIdBlock): void {
+    if (used < last && Atomics.load(this.#slot, Field.generation) === this.generation)
+      Atomics.compareExchange(this.#slot, Field.last, last, used);
   }
 
   /** Records that an insert has used an ID without getting it here. It may belong to an open transaction. */

@@ -75,6 +75,14 @@ export function planOf(connection: SqlConnection, bytes: Uint8Array): StatementP
   return { tables, ordered: isUnknown ? null : ordered.map(nameOf), virtualWrite };
 }
 
+/**
+ * Whether an INSERT certainly stores each row before it computes the next. If it has triggers or RETURNING, or reads its own table,
+ * SQLite first collects all rows in a temporary table.
+ */
+export function insertsRowByRow(connection: SqlConnection, sql: Uint8Array): boolean {
+  return bytecode(connection, decoder.decode(sql))?.every(([, opcode]) => opcode !== "OpenEphemeral") === true;
+}
+
 /** Whether a table with row IDs has a BEFORE INSERT trigger. Null on failure. */
 export function hasBeforeTrigger(connection: SqlConnection, table: string): boolean | null {
   const program = bytecode(connection, `INSERT INTO main.${quotedName(table)} DEFAULT VALUES`);

@@ -9,6 +9,14 @@ export interface InsertColumns {
   readonly hasBeforeTrigger: boolean;
 }
 
+/** A rewritten `INSERT … VALUES`. */
+interface RewrittenInsert {
+  readonly pieces: readonly Uint8Array[];
+  readonly rowCount: number;
+  /** True for `OR IGNORE` and upserts. */
+  readonly maySkipRows: boolean;
+}
+
 const rowIdNames = ["rowid", "_rowid_", "oid"];
 const encoder = new TextEncoder();
 
@@ -25,14 +33,15 @@ export function insertedTable(words: WordReader): string | null {
 
 /**
  * Rewrites a valid `INSERT … VALUES` so that each row's ID passes through the SQL function `call`, as NULL if the row has none.
- * Parameters keep their numbers. Returns the pieces of the new statement, or null for other forms, such as `INSERT … SELECT`.
+ * Parameters keep their numbers. Returns null for other forms, such as `INSERT … SELECT`.
  */
-export function withRowIds(sql: Uint8Array, table: InsertColumns, call: string): Uint8Array[] | null {
+export function withRowIds(sql: Uint8Array, table: InsertColumns, call: string): RewrittenInsert | null {
   const { columns, key, hasBeforeTrigger } = table;
   const words = new WordReader(sql);
   if (insertedTable(words) === null) return null;
   const pieces: Uint8Array[] = [];
   let copied = 0;
+  let rowCount = 0;
   const splice = (start: number, text: string, end = start): void => {
     pieces.push(sql.subarray(copied, start), encoder.encode(text));
     copied = end;
@@ -43,9 +52,10 @@ export function withRowIds(sql: Uint8Array, table: InsertColumns, call: string):
   const isKey = (name: string): boolean => name === key || (rowIdNames.includes(name) && !columns.includes(name));
   const place = names.findIndex(isKey);
   const keyName = quotedName(key ?? "_rowid_");
-  if (words.take("default") && words.take("values"))
+  if (words.take("default") && words.take("values")) {
     splice(listStart, `(${keyName}) VALUES (${call}(NULL)) `, words.at);
-  else if (words.take("values") && place === names.findLastIndex(isKey)) {
+    rowCount++;
+  } else if (words.take("values") && place === names.findLastIndex(isKey)) {
     if (place < 0 && list === null) splice(listStart, `(${columns.map(quotedName)}, ${keyName}) `);
     else if (place < 0) splice(list?.at(-1)?.[1] ?? 0, `, ${keyName}`);
     do {
@@ -53,9 +63,17 @@ export function withRowIds(sql: Uint8Array, table: InsertColumns, call: string):
       if (start === undefined || end === undefined) return null;
       if (place >= 0) splice(start, `${call}(`);
       splice(end, place < 0 ? `, ${call}(NULL)` : ")");
+      rowCount++;
     } while (!hasBeforeTrigger && words.takeSign(","));
   } else return null;
-  return words.isAtEnd || words.take("on") || words.take("returning") ? [...pieces, sql.subarray(copied)] : null;
+  const isUpsert = words.take("on");
+  if (!isUpsert && !words.isAtEnd && !words.take("returning")) return null;
+  return { pieces: [...pieces, sql.subarray(copied)], rowCount, maySkipRows: isUpsert || isOrIgnore(sql) };
+}
+
+function isOrIgnore(sql: Uint8Array): boolean {
+  const words = new WordReader(sql);
+  return words.take("insert") && words.take("or") && words.take("ignore");
 }
 
 /** Reads a list in parentheses, and returns the offsets of its items. Returns null if no list follows. */

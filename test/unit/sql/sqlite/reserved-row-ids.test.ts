@@ -89,3 +89,89 @@ test("an INSERT with 120,000 parameter prefixes in a string is rewritten for res
   expect(performance.now() - beganMs).toBeLessThan(3_000);
   connection.close();
 });
+
+/** Takes so many steps that SQLite calls the interrupt handler. */
+const slowly = (value: number): string =>
+  `(WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) SELECT ${value} + 0 * max(i) FROM n)`;
+const unique = "CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE)";
+const triggered = `${unique}; CREATE TABLE log(id); CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO log VALUES(new.id); END`;
+const counting = "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE)";
+
+test.each(["reserved", "shared"] as const)(
+  "no other thread gets an ID between those of one INSERT (%s)",
+  async (source) => {
+    const sequences = new SharedArrayBuffer(1024);
+    const [ours, theirs] = await Promise.all([startSqlite({ sequences }), startSqlite({ sequences })]);
+    const values = `VALUES(NULL, 1), (NULL, ${slowly(2)}), (?, ${slowly(3)})`;
+    for (const schema of [unique, triggered, counting])
+      for (const ending of ["", "RETURNING id", "ON CONFLICT DO UPDATE SET a = 0"]) {
+        const connection = database(ours, schema).writer;
+        const rival = database(theirs, schema).writer;
+        connection.rowIds.release();
+        connection.rowIds.source = source;
+        rival.rowIds.source = "reserved";
+        const rivalIds: number[] = [];
+        const compete = (): boolean => {
+          rivalIds.push(Number(rows(rival, "INSERT INTO t DEFAULT VALUES RETURNING id")));
+          return false;
+        };
+        compete();
+        connection.setInterrupt(compete);
+        rows(connection, `INSERT INTO t ${values} ${ending}`);
+        connection.setInterrupt(null);
+        const ids = rows(connection, "SELECT id FROM t ORDER BY a").map(Number);
+        const last = Math.max(...ids);
+        expect(ids).toEqual([last - 2, last - 1, last]);
+        expect(rivalIds.filter((id) => ids.includes(id))).toEqual([]);
+        expect(rivalIds).toContain(last + 1);
+        connection.close();
+        rival.close();
+      }
+  },
+);
+
+test("rows that an INSERT skips or numbers itself leave the same gaps as in plain SQLite", () => {
+  const row = fc.tuple(fc.constantFrom("NULL", "NULL", "NULL", "NULL", "1", "3", "9", "5000"), fc.nat(4));
+  const form = fc.constantFrom(
+    "INSERT OR IGNORE INTO t $",
+    "INSERT OR FAIL INTO t $",
+    "REPLACE INTO t $",
+    "INSERT INTO t $",
+    "INSERT INTO t $ ON CONFLICT DO NOTHING",
+    "INSERT INTO t $ ON CONFLICT(a) DO UPDATE SET a = a + 10",
+  );
+  const schema = fc.constantFrom(unique, counting, unique.replace("UNIQUE", "UNIQUE ON CONFLICT IGNORE"));
+  fc.assert(
+    fc.property(schema, form, fc.array(row, { minLength: 2, maxLength: 6 }), (tables, text, all) => {
+      // An explicit ID may replace the newest row. SQLite then uses that row's ID again, but a sequence never does.
+      fc.pre(!text.startsWith("REPLACE") || all.every(([id]) => id === "NULL"));
+      const [plain, rewritten] = [database(sqlite, tables).writer, reserving(tables)].map((connection) => {
+        const result = run(connection, text.replace("$", `VALUES${all.map((values) => `(${values})`)}`));
+        const stored = rows(connection, "SELECT *, last_insert_rowid(), changes() FROM t");
+        connection.close();
+        return { result, stored };
+      });
+      expect(rewritten).toEqual(plain);
+    }),
+    { numRuns: 200 },
+  );
+});
+
+test.each([
+  [triggered, "(3)"],
+  [unique, "(3) RETURNING id"],
+  [unique, "((SELECT count(*) + 3 FROM t))"],
+])("no row is lost if SQLite computes all IDs before it inserts the first: %s, %s", (schema, ending) => {
+  const connection = reserving(schema);
+  rows(connection, `INSERT OR IGNORE INTO t(a) VALUES(1), (1), (2), ${ending}`);
+  expect(rows(connection, "SELECT a FROM t ORDER BY id").flat()).toEqual([1, 2, 3]);
+  connection.close();
+});
+
+test("an INSERT gives back the IDs that it has not needed", () => {
+  const connection = reserving(unique);
+  rows(connection, "INSERT INTO t VALUES(NULL, 1), (-1, 2), (2, 3), (-2, 4)");
+  rows(connection, "INSERT OR IGNORE INTO t(a) VALUES(1), (2), (3), (5)");
+  expect(rows(connection, "INSERT INTO t(a) VALUES(6) RETURNING id")).toEqual([[4]]);
+  connection.close();
+});
