@@ -3,6 +3,7 @@ import { type Clock, delay, endOfTurn, type Timers, unlessAborted } from "../por
 import type { RowChanges } from "../service/mod.ts";
 import type { ChangedTable } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
+import { type UnreportedTables, virtualTableOf } from "./unreported-tables.ts";
 import type { WebhookPlan } from "./webhook-plan.ts";
 
 /** Changes for one request. */
@@ -12,7 +13,7 @@ export interface WebhookBatch {
   readonly events: number;
 }
 
-type Ports = { readonly clock: Clock; readonly timers: Timers };
+type Ports = { readonly clock: Clock; readonly timers: Timers; readonly unreported: UnreportedTables };
 /** Called if the changes before entry `oldest` are missing. */
 type OnLost = (oldest: LogIndex) => void;
 
@@ -51,7 +52,14 @@ export class WebhookBatches {
     this.#rows = rows;
     this.#ports = ports;
     this.#plan = plan;
-    const hasTable = ({ name, isInternal }: ChangedTable): boolean => tables?.test(name) ?? !isInternal;
+    const hasTable = (table: ChangedTable): boolean => {
+      if (tables === null) return !table.isInternal;
+      // The filter applies to all databases and to future tables, so a virtual table is noticed when its shadow tables change.
+      const virtual = virtualTableOf(table);
+      if (virtual !== null && tables.test(virtual))
+        ports.unreported.warn("the webhook's table_filter", "virtual table", virtual);
+      return tables.test(table.name);
+    };
     this.#selection = { hasDatabase: () => true, hasTable, hasSchema: false, rowIdsOnly, exact: false };
     const service = serviceId === "" ? "" : `"service_id":${JSON.stringify(serviceId)},`;
     this.#head = encoder.encode(`{${service}"node_id":${JSON.stringify(nodeId)},"payload":[`);

@@ -1,6 +1,7 @@
 import { type LogIndex, messageOf, type Term } from "../base/mod.ts";
 import { delay } from "../ports/mod.ts";
 import type { PlainObject, RowChanges, SettingsService } from "../service/mod.ts";
+import { UnreportedTables } from "./unreported-tables.ts";
 import { WebhookBatches } from "./webhook-batches.ts";
 import type { WebhookPlan } from "./webhook-plan.ts";
 import { logModule, type WebhookCounters, type WebhookPorts, WebhookSender } from "./webhook-sender.ts";
@@ -30,7 +31,7 @@ const idleMsMax = 3_600_000;
 export class Webhook {
   readonly #plan: WebhookPlan;
   readonly #node: WebhookNode;
-  readonly #ports: WebhookPorts;
+  readonly #ports: WebhookPorts & { readonly unreported: UnreportedTables };
   readonly #counters: WebhookCounters;
   readonly #sender: WebhookSender;
   /** The two stages of shutdown: the first signal prevents new batches, and the second cancels all calls. */
@@ -47,7 +48,7 @@ export class Webhook {
   constructor(plan: WebhookPlan, node: WebhookNode, ports: WebhookPorts, counters: WebhookCounters) {
     this.#plan = plan;
     this.#node = node;
-    this.#ports = ports;
+    this.#ports = { ...ports, unreported: new UnreportedTables(ports) };
     this.#counters = counters;
     this.#sender = new WebhookSender(plan.endpoint, plan.retries, ports, counters);
   }

@@ -1,5 +1,5 @@
 import { createHasher, memoryShare, type ProcessMemory } from "../../base/mod.ts";
-import type { ChangeStreams, ClusterStreams, EventStreams, LiveQueries } from "../../cdc/mod.ts";
+import type { ChangeStreams, ClusterStreams, EventStreams, LiveQueries, UnreportedTables } from "../../cdc/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Logger, RuntimePorts } from "../../ports/mod.ts";
@@ -10,6 +10,7 @@ import {
   type ClusterReports,
   type EventsCall,
   type EventsReply,
+  housekeeper,
   internalOptions,
   type OwnFailure,
   OwnSql,
@@ -32,6 +33,8 @@ const eventBytesMax = 32 * 1024 * 1024;
 const eventBytesLeast = 1024 * 1024;
 /** Timeout for catching up with the leader. */
 const catchUpMsMax = 10_000;
+/** Lists virtual tables and views. */
+const unreportedSql = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view') AND rootpage = 0";
 
 interface StreamedNode {
   readonly host: NodeHost;
@@ -47,6 +50,7 @@ interface Loaded {
   readonly queries: LiveQueries;
   readonly changes: ChangeStreams;
   readonly cluster: ClusterStreams;
+  readonly unreported: UnreportedTables;
 }
 
 /** Live queries, change streams and cluster streams. Their code is loaded lazily, for the first client. */
@@ -92,6 +96,7 @@ export class Subscriptions {
         queries: new cdc.LiveQueries(watched, { clock, timers, hasher }, streams, resultBytes),
         changes: new cdc.ChangeStreams(followed, { timers, log }, streams, share(eventBytesMax, eventBytesLeast)),
         cluster: new cdc.ClusterStreams(clusterWatch, timers, streams),
+        unreported: new cdc.UnreportedTables({ clock, log }),
       };
     };
   }
@@ -111,7 +116,25 @@ export class Subscriptions {
     const refusal = await this.#refusalOf(call, caller);
     if (refusal !== null) return refusal;
     this.#loaded ??= this.#load();
-    return (await this.#loaded).changes.open(call, caller);
+    const { changes, unreported } = await this.#loaded;
+    const reply = await changes.open(call, caller);
+    if (reply.type === "stream") void this.#warnOfUnreported(call, unreported);
+    return reply;
+  }
+
+  /** Reads this node's copy of the schema. The stream doesn't wait for that, and a failure only costs the warning. */
+  async #warnOfUnreported(call: ChangesCall, unreported: UnreportedTables): Promise<void> {
+    const { database, tables } = call;
+    if (tables === null) return;
+    const selected = new Set(tables.map((name) => name.toLowerCase()));
+    const options = internalOptions("none", { ...plainOptions, ...choiceOf(call) }, catchUpMsMax);
+    const rows = await new OwnSql(this.#service, housekeeper).query<readonly [string, string]>(
+      [unreportedSql],
+      options,
+    );
+    const selector = database === undefined ? "a change stream" : `a change stream of database ${database}`;
+    for (const [name, type] of rows.ok ? rows.value : [])
+      if (selected.has(name.toLowerCase())) unreported.warn(selector, type === "view" ? type : "virtual table", name);
   }
 
   /**
