@@ -6,6 +6,7 @@
  *   --seeds N [--from S]   N seeds (100), beginning with S (1)
  *   --minutes M            as many seeds as fit into the time
  *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
+ *   --sql                  compares generated SQL with plain SQLite instead. With --seed, it shrinks a failure to a short script
  *   --slow-links           runs clusters on slow links with NATs and absent members, instead of the usual workloads and faults
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
@@ -50,6 +51,7 @@ const { values, positionals } = parseArgs({
     jobs: { type: "string" },
     voters: { type: "string" },
     replicas: { type: "string" },
+    sql: { type: "boolean", default: false },
     "slow-links": { type: "boolean", default: false },
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
@@ -77,6 +79,7 @@ const numberOrNull = (text: string | undefined): number | null => (text === unde
 const overrides = {
   voters: numberOrNull(values.voters),
   replicas: numberOrNull(values.replicas),
+  ...(values.sql && { comparison: { shrinks: values.seed !== undefined } }),
   hasSlowLinks: values["slow-links"],
   replacesOften: values["replace-often"],
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
@@ -145,13 +148,15 @@ async function runRange(): Promise<boolean> {
       .join("\n"),
   );
   const missed = sometimes.filter((name) => coverage.count(name) === 0);
-  if (missed.length > 0 && !overrides.hasSlowLinks) console.log(`never reached: ${missed.join(", ")}`);
+  if (missed.length > 0 && !overrides.hasSlowLinks && !values.sql) console.log(`never reached: ${missed.join(", ")}`);
   console.log(
     `${seeds} seeds, ${operations} operations, ${entries} entries, ${simulated.toFixed(0)} simulated seconds in ${seconds.toFixed(0)} s ` +
       `(${(cpuMs / 1000).toFixed(0)} s of one core: ${(simulatedMs / cpuMs).toFixed(0)} times real time), ${failed.length} failed`,
   );
   if (failed.length > 0)
-    console.log(`failed: ${failed.slice(0, 20).join(" ")}; npm run sim -- --seed ${failed[0]} --trace`);
+    console.log(
+      `failed: ${failed.slice(0, 20).join(" ")}; npm run sim -- --seed ${failed[0]} ${values.sql ? "--sql" : "--trace"}`,
+    );
   return failed.length === 0;
 }
 

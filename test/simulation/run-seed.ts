@@ -110,6 +110,14 @@ export async function runSeed(
     overrides.hasSlowLinks === true
       ? new EdgeRun(sim, inspector)
       : new Run(sim, inspector, withDrawnWorkloads(sim.rng("workloads"), overrides));
+  return reportOf(sim, run);
+}
+
+/** Lets a run live until its end or its first violation. */
+export async function reportOf(
+  sim: Simulation,
+  run: Pick<Run, "live" | "close" | "operations" | "entries">,
+): Promise<SeedReport> {
   let violation: SeedReport["violation"] = null;
   try {
     await run.live();
@@ -125,7 +133,7 @@ export async function runSeed(
     sim.line("checker", `VIOLATION: ${property}: ${message}`);
   }
   run.close();
-  const { nowMs: simulatedMs, coverage } = sim;
+  const { seed, trace, nowMs: simulatedMs, coverage } = sim;
   const { operations, entries } = run;
   return { seed, violation, simulatedMs, operations, entries, digest: trace.digest(), coverage };
 }

@@ -3,6 +3,7 @@ import { releaseCombinedSignals } from "./harness/combined-signals.ts";
 import { formatLine, Trace } from "./harness/trace.ts";
 import { forgetSqliteUsers, startWasmAtOnce } from "./harness/wasm.ts";
 import { runSeed, type SeedReport } from "./run-seed.ts";
+import { compareSeed } from "./sql/comparison.ts";
 import type { Overrides } from "./swarm.ts";
 
 /** The seeds to run, and options. */
@@ -67,15 +68,19 @@ async function runOne(
 ): Promise<SeedResult> {
   const show = shows === "nothing" ? null : (line: Parameters<typeof formatLine>[0]) => console.log(formatLine(line));
   const trace = new Trace(show, shows === "all");
+  const { comparison } = overrides;
+  const run = (into: Trace): Promise<SeedReport> =>
+    comparison === undefined ? runSeed(seed, into, inspector, overrides) : compareSeed(seed, into, comparison.shrinks);
   const cpu = process.cpuUsage();
-  const { coverage, ...result } = await runSeed(seed, trace, inspector, overrides);
+  const { coverage, ...result } = await run(trace);
   const cpuMs = process.cpuUsage(cpu).user / 1000;
   let { violation } = result;
   if (checksDeterminism) {
-    const { digest } = await runSeed(seed, new Trace(), inspector, overrides);
+    const { digest } = await run(new Trace());
     const message = `the digests of two runs are ${result.digest} and ${digest}`;
     if (digest !== result.digest) violation ??= { property: "a seed decides everything", message };
   }
-  const timeline = violation === null || shows !== "nothing" ? [] : trace.lines.slice(-timelineLines).map(formatLine);
+  const needsTimeline = violation !== null && shows === "nothing" && comparison === undefined;
+  const timeline = needsTimeline ? trace.lines.slice(-timelineLines).map(formatLine) : [];
   return { ...result, violation, coverage: coverage.entries(), cpuMs, timeline };
 }

@@ -31,13 +31,16 @@ const mallocTunables = Object.entries({
 }).map(([name, value]) => `glibc.malloc.${name}=${value}`);
 
 /** A process grows by about 100 MB with each seed, outside of the heap that V8 collects, so a long run would exhaust the machine. */
-const seedsPerProcess = 20;
+const usualSeedsPerProcess = 20;
+/** These clusters are small, and a new process runs at half its speed for the first seeds. */
+const comparisonsPerProcess = 100;
 
 type Listener = (result: SeedResult) => "go on" | "stop";
 
 /** Runs seeds in separate processes, one after another. Other output of the processes is printed. */
 export async function runInProcess(program: string, range: SeedRange, hear: Listener): Promise<void> {
   const startedMs = performance.now();
+  const seedsPerProcess = range.overrides.comparison ? comparisonsPerProcess : usualSeedsPerProcess;
   for (let done = 0; done < range.count; done += seedsPerProcess) {
     const msMax = range.msMax - (performance.now() - startedMs);
     const part = {

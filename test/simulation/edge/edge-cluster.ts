@@ -4,14 +4,13 @@ import { QueryHistory } from "../checks/query-history.ts";
 import { RaftSafety } from "../checks/raft-safety.ts";
 import { RowCopies } from "../checks/row-copies.ts";
 import { watchNodes } from "../harness/node-watch.ts";
-import { SimulatedNetwork } from "../harness/simulated-network.ts";
+import { lan, SimulatedNetwork } from "../harness/simulated-network.ts";
 import { SimulatedNode } from "../harness/simulated-node.ts";
 import { SimulatedStore } from "../harness/simulated-store.ts";
 import { type Simulation, Violation } from "../harness/simulation.ts";
 import { SlowLine } from "../harness/slow-line.ts";
 import { type EdgeOptions, edgeNode } from "./edge-options.ts";
 
-const lan = { delayMs: 0.5, bytesPerMs: 100_000, bufferBytes: 4 << 20, givesUpMs: 900_000, splitChance: 0 };
 /** The device's NAT forgets a connection that is idle for this long. */
 const natIdleMs = 120_000;
 const waitMsMax = 900_000;

@@ -52,12 +52,7 @@ export class EdgeRun {
   }
 
   async live(): Promise<void> {
-    let isOver = false;
-    this.#sim.after(0, async () => {
-      await this.#play().catch((error: unknown) => this.#sim.fail(error));
-      isOver = true;
-    });
-    check(await this.#sim.run(() => isOver, runMsMax), "every episode ends", `not after ${runMsMax} ms`);
+    check(await this.#sim.play(() => this.#play(), runMsMax), "every episode ends", `not after ${runMsMax} ms`);
   }
 
   close(): void {

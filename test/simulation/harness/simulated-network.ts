@@ -265,3 +265,6 @@ export class SimulatedNetwork {
 }
 
 const addressOf = (number: number): string => `10.0.0.${number + 1}`;
+
+/** A fast network without faults. */
+export const lan = { delayMs: 0.5, bytesPerMs: 100_000, bufferBytes: 4 << 20, givesUpMs: 900_000, splitChance: 0 };

@@ -63,6 +63,10 @@ export interface ProcessEvents {
 /** One run of a node's program, from its start to any kind of end. */
 export class SimulatedProcess {
   readonly http: SimulatedHttp;
+  /** The main thread's ports. */
+  readonly ports: RuntimePorts;
+  /** How long a worker thread pauses whenever it looks at the clock. Others then run in the middle of its statements. */
+  clockPauseMs = 0;
   /** Pause of the next serving thread that sends a message. */
   servingPauseMs = 0;
   /** Times during which its clocks stand still, in order. */
@@ -150,7 +154,7 @@ export class SimulatedProcess {
       },
     };
     const workers = new SimulatedWorkers(place);
-    const ports: RuntimePorts = {
+    this.ports = {
       dns: { addresses: noDns, services: noDns },
       openTerminal: () => Promise.reject(new Error("a node has no terminal")),
       process: this.#process(options, events, exit),
@@ -175,7 +179,7 @@ export class SimulatedProcess {
       },
     };
     main.at(sim.nowMs, () => {
-      runQuolite(ports, options.sizes).catch((error: unknown) => sim.fail(error));
+      runQuolite(this.ports, options.sizes).catch((error: unknown) => sim.fail(error));
     });
   }
 
@@ -218,6 +222,8 @@ export class SimulatedProcess {
 
   #look(thread: Thread, { clockMs, clockRate }: ProcessOptions, clock: "wall" | "monotonic"): number {
     if (thread !== this.#main) thread.spend(clockMs);
+    if (thread !== this.#main && this.clockPauseMs > 0 && !this.#sim.standStill(thread, this.clockPauseMs))
+      thread.spend(this.clockPauseMs);
     const { nowMs } = this.#sim;
     let frozenMs = 0;
     for (const { fromMs, toMs, wallClock } of this.#freezes)

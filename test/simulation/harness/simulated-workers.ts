@@ -109,6 +109,7 @@ export class SimulatedWorkers implements Workers {
     };
     const thread = new Thread(sim, name, (error) => {
       sim.line(name, `ends: ${error instanceof Error ? error.message : String(error)}`);
+      sim.threadFailed(error);
       exit(error instanceof Error ? (error.stack ?? error.message) : String(error));
     });
     this.#place.started(thread);

@@ -6,6 +6,7 @@ import { abortMicrotasks, withRealTimeLimit } from "./endless-loops.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Thread } from "./thread.ts";
 import type { Trace } from "./trace.ts";
+import { watchSqliteExceptions } from "./trap-watch.ts";
 
 /** The only property that a seed doesn't decide, because an overloaded machine can violate it too. */
 export const realTimeProperty = "events end within the limit of real time";
@@ -28,6 +29,8 @@ export class Simulation {
   readonly seed: number;
   readonly trace: Trace;
   readonly coverage = new Coverage();
+  /** True in a run without faults, where no thread has a reason to fail. */
+  forbidsThreadFailures = false;
   readonly #scheduler = new Scheduler();
   #running: Thread | null = null;
   /** Number of threads that are paused in the middle of a call while later ones run. */
@@ -105,6 +108,16 @@ export class Simulation {
     this.#failure ??= error;
   }
 
+  /** Call with the exception that has ended a worker thread. Its node may just start another. */
+  threadFailed(error: unknown): void {
+    this.#failOnTrap(error);
+    if (this.forbidsThreadFailures) this.fail(new Violation("no thread fails", `${Object(error).stack ?? error}`));
+  }
+
+  #failOnTrap(error: unknown): void {
+    if (error instanceof WebAssembly.RuntimeError) this.fail(new Violation("SQLite never traps", error.stack ?? ""));
+  }
+
   line(who: string, text: string): void {
     this.trace.line(this.nowMs, who, text);
   }
@@ -113,12 +126,23 @@ export class Simulation {
     this.trace.detail(this.nowMs, who, text);
   }
 
+  /** Runs events until the script has ended. Returns and throws as `run` does. */
+  play(script: () => Promise<void>, untilMs: number): Promise<boolean> {
+    let isOver = false;
+    this.after(0, async () => {
+      await script().catch((error: unknown) => this.fail(error));
+      isOver = true;
+    });
+    return this.run(() => isOver, untilMs);
+  }
+
   /**
    * Runs events until `isOver`. Returns false if the time limit comes first. Throws the error of a violated property.
    */
   async run(isOver: () => boolean, untilMs: number): Promise<boolean> {
     const rejected = (error: unknown): void => this.fail(error);
     process.on("unhandledRejection", rejected);
+    watchSqliteExceptions((error) => this.#failOnTrap(error));
     const unhook = promiseHooks.onSettled(() => {
       this.#hasPromises = true;
       if (this.#settled === null || ++this.#settled !== settledMax) return;
@@ -136,6 +160,7 @@ export class Simulation {
       }
     } finally {
       unhook();
+      watchSqliteExceptions(null);
       process.off("unhandledRejection", rejected);
     }
   }

@@ -1,16 +1,12 @@
 import { wasmFunction } from "../../../src/core/sql/sqlite/mod.ts";
+import type { WasmExports } from "../../../src/core/sql/sqlite/wasm-exports.ts";
+import { overwriteFreedMemory } from "./freed-memory.ts";
 
 type Call = (...values: never[]) => unknown;
 /** Functions and memory that SQLite imports. */
 interface Imports {
   readonly env: { readonly memory: WebAssembly.Memory; readonly [name: string]: unknown };
   readonly wasi_snapshot_preview1: Readonly<Record<string, Call>>;
-}
-interface Exports {
-  readonly __indirect_function_table: WebAssembly.Table;
-  emscripten_stack_get_current(): number;
-  _emscripten_stack_restore(pointer: number): void;
-  __wasm_call_ctors(): void;
 }
 
 /** A WASM function that forwards to whichever callback the instance's current user has installed in its place. */
@@ -55,7 +51,7 @@ export class SqlitePool {
   }
 
   /** Returns an instance. `imports` must have `nextMemory`, unless that is null. */
-  take(module: object, imports: Imports): { readonly exports: Exports } {
+  take(module: object, imports: Imports): { readonly exports: WasmExports } {
     const one = this.#free.pop() ?? new PooledSqlite(this.#module, imports);
     one.reset(imports);
     this.#byExports.set(one.exports, one);
@@ -92,7 +88,7 @@ function usedPartOf({ buffer }: WebAssembly.Memory): Uint8Array {
 }
 
 class PooledSqlite {
-  readonly exports: Exports;
+  readonly exports: WasmExports;
   readonly memory: WebAssembly.Memory;
   readonly #pristine: Uint8Array;
   readonly #stack: number;
@@ -107,7 +103,7 @@ class PooledSqlite {
     this.memory = imports.env.memory;
     const forwarded = Object.entries(imports).map(([space, members]) => [space, this.#forwarding(space, members)]);
     const { exports } = new WebAssembly.Instance(module, Object.fromEntries(forwarded));
-    this.exports = exports as unknown as Exports;
+    this.exports = exports as unknown as WasmExports;
     this.#stack = this.exports.emscripten_stack_get_current();
     const table = this.exports.__indirect_function_table;
     this.#ownFunctions = table.length;
@@ -121,6 +117,7 @@ class PooledSqlite {
     };
     // Makes a heap behind the variables, which are all to be reset. Each user calls it again, which does no harm.
     this.exports.__wasm_call_ctors();
+    overwriteFreedMemory(this.exports, this.memory);
     pristine ??= usedPartOf(this.memory);
     this.#pristine = pristine;
   }

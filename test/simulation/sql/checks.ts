@@ -1,0 +1,175 @@
+/** Comparisons of a whole database. They are rare steps, because reading everything refreshes what was stale. */
+import type { SqlValue } from "@sqlite.org/sqlite-wasm";
+import type { Rng } from "../../support/rng.ts";
+import { Violation } from "../harness/simulation.ts";
+import { textOf } from "./cluster.ts";
+import { isShadowTable, isUnreported } from "./differences.ts";
+import { PlainConnection, putFile, sqlite } from "./plain-sqlite.ts";
+import { answerOf, post, query, type RqliteResult } from "./rqlite-paths.ts";
+import { schemaQuery, views } from "./statements.ts";
+import type { Path, Step } from "./step.ts";
+import { urlOf, type World } from "./world.ts";
+
+/** Returns queries for the rows of all tables that are not omitted. */
+function rowQueries(plain: PlainConnection, isOmitted: (table: string) => boolean): string[] {
+  const tables = plain.db.selectValues("SELECT name FROM sqlite_schema WHERE type = 'table'").map(String);
+  return tables.filter((name) => !isOmitted(name)).map((name) => `SELECT * FROM ${name}`);
+}
+
+const isInternal = (table: string): boolean => isShadowTable(table) || table === "sqlite_stat1";
+const userSchemaQuery = `${schemaQuery} WHERE name NOT LIKE 'sqlite%' AND name NOT GLOB '[fr]_*'`;
+const statisticsQuery = "SELECT * FROM sqlite_stat1 WHERE tbl GLOB 't?'";
+
+async function checkContent(world: World, step: Step, rng: Rng): Promise<void> {
+  using plain = new PlainConnection(step.database);
+  const statistics = world.has("maintenance") ? [] : [statisticsQuery];
+  const sqls = [
+    schemaQuery,
+    ...rowQueries(plain, isInternal),
+    ...statistics,
+    "PRAGMA user_version",
+    "PRAGMA integrity_check",
+  ];
+  await query(world, { ...step, sqls }, rng);
+}
+
+/** Loads a dump into a new named database, or into plain SQLite if the seed has none. */
+async function checkDump(world: World, { database }: Step, rng: Rng): Promise<void> {
+  const { cluster } = world;
+  using plain = new PlainConnection(database);
+  const sqls = [
+    userSchemaQuery,
+    ...rowQueries(plain, (name) => isInternal(name) || name === "sqlite_sequence"),
+    "SELECT rowid FROM f('p')",
+    "PRAGMA integrity_check",
+  ];
+  const dump = await cluster.fetch(rng, urlOf("/db/backup", database, "fmt=sql"), { method: "GET" });
+  if (!world.has("named databases")) {
+    using copy = new PlainConnection(":memory:");
+    copy.db.exec(`${dump}`);
+    copy.refresh();
+    return world.compare(copy.runAll(sqls), plain.runAll(sqls), "a reloaded dump");
+  }
+  await cluster.fetch(rng, "/databases/copy");
+  const [loaded = {}] = await post(world, rng, "/db/load?db=copy", dump);
+  world.compareOutcome(loaded, [{ sql: `${dump}` }]);
+  world.compare(await post(world, rng, "/db/query?exact&db=copy", sqls), plain.runAll(sqls), "a reloaded dump");
+  await cluster.fetch(rng, "/databases/copy", { method: "DELETE" });
+}
+
+type Values = Readonly<Record<string, SqlValue | { readonly blob: string }>>;
+
+interface Change {
+  readonly op: "INSERT" | "UPDATE" | "DELETE" | "SCHEMA";
+  readonly table: string;
+  readonly sql: string;
+  readonly old_row_id?: number;
+  readonly new_row_id?: number;
+  readonly before?: Values;
+  readonly after?: Values;
+}
+
+interface StreamEvent {
+  readonly type: string;
+  readonly index: number;
+  readonly events?: readonly Change[];
+  readonly query?: number;
+  readonly result?: RqliteResult;
+  readonly error?: string;
+}
+
+const asLines = { method: "GET", headers: { accept: "application/x-ndjson" } } as const;
+/** A healthy node has sent all events after this time. */
+const deliveryMs = 400;
+const eventsIn = (text: string): StreamEvent[] =>
+  text
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
+
+/** Applies a change as a subscriber would. Each one must fit the rows that the earlier ones have left. */
+function replay(copy: PlainConnection, change: Change): void {
+  const { op, table, before, after } = change;
+  const run = (sql: string, values: readonly SqlValue[] = []): void => {
+    const { error, changes = 1 } = copy.run(sql, values);
+    if (error === undefined && changes === 1) return;
+    throw new Violation("a change stream can be replayed", `${JSON.stringify(change)}: ${error ?? "no such row"}`);
+  };
+  if (op === "SCHEMA") {
+    run(change.sql.replace(/\bother\./, ""));
+    return;
+  }
+  const columns = copy.db.selectValues("SELECT name FROM pragma_table_info(?)", [table]).map(String);
+  const hasRowIds = copy.describe(`SELECT rowid FROM ${table}`).error === undefined;
+  const names = hasRowIds ? [...columns, "rowid"] : columns;
+  const places = names.map(() => "?");
+  const valuesOf = (row: Values, rowid = 0) =>
+    names.map((name) => {
+      const value = name === "rowid" ? rowid : (row[name] ?? null);
+      return value instanceof Object && "blob" in value ? new Uint8Array(Buffer.from(value.blob, "base64")) : value;
+    });
+  if (before) run(`DELETE FROM ${table} WHERE (${names}) IS (${places})`, valuesOf(before, change.old_row_id));
+  if (after) run(`INSERT OR ABORT INTO ${table}(${names}) VALUES(${places})`, valuesOf(after, change.new_row_id));
+}
+
+/** Keeps a copy up to date from the change stream. The first call turns recording on, and starts from a backup, as does one after a reset. */
+async function checkChanges(world: World, { database }: Step, rng: Rng): Promise<void> {
+  const { cluster, replayedIndexes } = world;
+  const file = `replay-of-${database}`;
+  const since = replayedIndexes.get(database);
+  const url = urlOf("/db/changes", database, "exact", since !== undefined && `since=${since}`);
+  const events = eventsIn(
+    textOf(await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: deliveryMs })),
+  );
+  if (events.length === 0) throw new Violation("a change stream begins with its position", url);
+  replayedIndexes.set(database, Math.max(...events.map(({ index }) => index)));
+  const startsOver = since === undefined || events.some(({ type }) => type === "reset");
+  if (startsOver) putFile(file, await cluster.fetch(rng, urlOf("/db/backup", database), { method: "GET" }));
+  using copy = new PlainConnection(file);
+  using plain = new PlainConnection(database);
+  sqlite.capi.sqlite3_db_config(copy.db, sqlite.capi.SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, 0);
+  // The keys of a vector index differ in plain SQLite.
+  if (startsOver) copy.run("REINDEX near");
+  else for (const change of events.flatMap((event) => event.events ?? [])) replay(copy, change);
+  const sqls = [userSchemaQuery, ...rowQueries(plain, isUnreported)];
+  world.compare(copy.runAll(sqls), plain.runAll(sqls), startsOver ? "a backup" : "a replayed change stream");
+}
+
+const liveQueries = [...views, "t1"].map((name) => `SELECT * FROM ${name}`);
+
+async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Promise<void> {
+  const { sim, cluster, watchers } = world;
+  using plain = new PlainConnection(database);
+  const expected = plain.runAll(liveQueries);
+  const chunks = watchers.get(database) ?? [];
+  if (!watchers.has(database)) {
+    // A live query must be valid when it begins.
+    if (expected.some(({ error }) => error !== undefined)) return;
+    watchers.set(database, chunks);
+    await sim.sleep(deliveryMs);
+    const url = urlOf("/db/watch", database, "exact", ...liveQueries.map((sql) => `q=${encodeURIComponent(sql)}`));
+    void cluster.send(rng.pick(cluster.nodes), url, {
+      ...asLines,
+      waitMsMax: 3_600_000,
+      received: (chunk) => chunks.push(chunk),
+    });
+  }
+  await sim.sleep(deliveryMs);
+  const events = eventsIn(`${Buffer.concat(chunks)}`);
+  const latest = (number: number): RqliteResult => {
+    const event = events.findLast(({ query }) => query === number);
+    return event?.result ?? { error: event?.error ?? "no result" };
+  };
+  world.compare(
+    [...liveQueries.keys()].map((number) => answerOf(latest(number))),
+    expected,
+    "a live query",
+  );
+}
+
+export const checks: Record<string, Path> = {
+  "check of the content": { weight: 3, run: checkContent },
+  "check of a dump": { weight: 1, run: checkDump },
+  "check of the change stream": { weight: 4, needs: "change recording", run: checkChanges },
+  "check of live queries": { weight: 3, needs: "live queries", run: checkLiveQueries },
+};

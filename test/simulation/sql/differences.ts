@@ -1,0 +1,75 @@
+/** Every deliberate difference between quolite and plain SQLite that the comparison meets. Any other one is a bug. */
+import type { Answer } from "./answer.ts";
+import { countersQuery, schemaQuery, vectorSearch } from "./statements.ts";
+import type { Feature } from "./step.ts";
+
+/** Plain SQLite has no vector search. Its index is an ordinary one on a stub, and the search asks for more neighbours than there are rows. */
+export const inPlainDialect = (sql: string): string =>
+  sql === vectorSearch ? "SELECT id FROM e INDEXED BY near WHERE v IS NOT NULL" : sql;
+
+interface Difference {
+  readonly reason: string;
+  readonly feature?: Feature;
+  appliesTo(sql: string, ours: Answer): boolean;
+  /** Removes the difference from the answer of either side. */
+  mask(answer: Answer): Answer;
+}
+
+const differences: readonly Difference[] = [
+  {
+    reason: "A vector search has its own message for a missing index.",
+    appliesTo: (sql) => sql === vectorSearch,
+    mask: (answer) => (/^no such |vector index/.test(answer.error ?? "") ? { error: "no index" } : answer),
+  },
+  {
+    reason: "quolite adds the column's type to the definition of a vector index.",
+    appliesTo: (sql) => sql.startsWith(schemaQuery),
+    mask: (answer) => JSON.parse(JSON.stringify(answer).replace(/, ?'column=F32_BLOB\(2\)'/, "")),
+  },
+  {
+    reason: "As in rqlite, a request that writes returns no rows for the EXPLAIN of a write.",
+    appliesTo: (sql, { columns }) => sql.startsWith("EXPLAIN") && columns === undefined,
+    mask: ({ error }) => ({ error }),
+  },
+  {
+    reason: "Parallel transactions reserve row IDs, which leaves gaps. Their seeds choose each `id` themselves.",
+    feature: "parallel transactions",
+    appliesTo: () => true,
+    mask: (answer) => ({ ...answer, lastId: undefined }),
+  },
+  {
+    reason: "The same holds for the last row ID in SQL.",
+    feature: "parallel transactions",
+    appliesTo: (sql) => sql === countersQuery,
+    mask: (answer) => ({ ...answer, rows: answer.rows?.map(([changes]) => [changes]) }),
+  },
+  {
+    reason: "Maintenance analyzes tables by itself. Its seeds have no ANALYZE of their own.",
+    feature: "maintenance",
+    appliesTo: (sql) => sql === schemaQuery,
+    mask: (answer) => ({ ...answer, rows: answer.rows?.filter(([, name]) => name !== "sqlite_stat1") }),
+  },
+  {
+    reason: "A query plan's numbers are addresses and costs in the bytecode, which change with the pre-update hook.",
+    appliesTo: (sql) => sql.startsWith("EXPLAIN"),
+    mask: (answer) => ({ ...answer, rows: answer.rows?.map((row) => row.slice(-1)) }),
+  },
+];
+
+/** Returns a function that removes the deliberate differences from both answers to a statement. */
+export function maskFor(sql: string, ours: Answer, features: readonly Feature[]): Difference["mask"] {
+  const due = differences.filter(
+    ({ feature, appliesTo }) => (!feature || features.includes(feature)) && appliesTo(sql, ours),
+  );
+  return (answer) => due.reduce((masked, { mask }) => mask(masked), answer);
+}
+
+/** As in rqlite, a request with `transaction` goes on after an error if it has no writes. The comparison leaves out its later statements. */
+export const goesOnAfterErrors = (sqls: readonly string[]): boolean =>
+  sqls.every((sql) => /^(?:SELECT|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK|REINDEX)/.test(sql));
+
+/** Tables whose rows a change stream doesn't report: virtual ones, their shadow tables, and SQLite's own. */
+export const isUnreported = (table: string): boolean => /^(?:[fr]$|[fr]_|sqlite_)/.test(table);
+
+/** The layout of an index in FTS5 or R-Tree depends on which writes shared a commit, so only searches and `integrity_check` compare it. */
+export const isShadowTable = (table: string): boolean => /^[fr]_/.test(table);

@@ -1,0 +1,130 @@
+/** SQLite's official build with its own JavaScript, VFS and instance. None of quolite's code runs here. */
+import sqlite3InitModule, { type Database, type SqlValue } from "@sqlite.org/sqlite-wasm";
+import { type Answer, type Expected, exactValue, failedWith, hasFailed } from "./answer.ts";
+import { inPlainDialect } from "./differences.ts";
+
+export const sqlite = await sqlite3InitModule();
+// It would print each statement that fails.
+sqlite.config.warn = () => undefined;
+const { capi } = sqlite;
+
+/** Creates or replaces a file in the build's in-memory file system. */
+export function putFile(name: string, bytes: Uint8Array = new Uint8Array(0)): void {
+  // The header of a backup asks for WAL mode, which this VFS lacks.
+  capi.sqlite3_js_posix_create_file(name, new Uint8Array(bytes).fill(1, 18, 20));
+}
+
+export function fileOf(name: string): Uint8Array {
+  using connection = new PlainConnection(name);
+  return connection.image();
+}
+
+/** One client's connection. */
+export class PlainConnection implements Disposable {
+  readonly db: Database;
+
+  constructor(file: string, hasForeignKeys = false) {
+    this.db = new sqlite.oo1.DB(file);
+    this.db.createFunction("libsql_vector_idx", () => 0, { arity: -1, deterministic: true });
+    for (const option of [capi.SQLITE_DBCONFIG_DQS_DML, capi.SQLITE_DBCONFIG_DQS_DDL])
+      capi.sqlite3_db_config(this.db, option, 1, 0);
+    this.#exec(`PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF; PRAGMA foreign_keys=${hasForeignKeys}`);
+  }
+
+  get inTransaction(): boolean {
+    return capi.sqlite3_get_autocommit(this.db) === 0;
+  }
+
+  get hasDeferredViolations(): boolean {
+    const { pstack, peek32 } = sqlite.wasm;
+    const top = pstack.pointer;
+    const counts = pstack.alloc(8);
+    capi.sqlite3_db_status(this.db, capi.SQLITE_DBSTATUS_DEFERRED_FKS, counts, counts + 4, 0);
+    const isViolated = peek32(counts) !== 0;
+    pstack.restore(top);
+    return isViolated;
+  }
+
+  /** Returns the database's file, with the changes of the open transaction. */
+  image(): Buffer {
+    return Buffer.from(capi.sqlite3_js_db_export(this.db));
+  }
+
+  /** Forgets the schema and the pages, because SQLite too can miss another connection's changes. */
+  refresh(): void {
+    this.#exec("PRAGMA writable_schema=RESET; PRAGMA shrink_memory");
+  }
+
+  run(sql: string, values: readonly SqlValue[] = []): Expected {
+    try {
+      return { sql, ...this.#answer(inPlainDialect(sql), values) };
+    } catch (error) {
+      if (!(error instanceof sqlite.SQLite3Error)) throw error;
+      // Until the next read, a failed ALTER TABLE leaves its schema parsed, and a failed write to an R-Tree keeps its lock.
+      if (/^ALTER| r /.test(sql)) this.#exec("SELECT 1 FROM sqlite_schema LIMIT 0");
+      return { sql, ...failedWith(error.message) };
+    }
+  }
+
+  describe(sql: string): Expected {
+    try {
+      const statement = this.db.prepare(sql);
+      const columns = statement.columnCount === 0 ? [] : statement.getColumnNames();
+      statement.finalize();
+      return { sql, columns };
+    } catch (error) {
+      return { sql, ...failedWith((error as Error).message) };
+    }
+  }
+
+  /** Runs all statements, and then a ROLLBACK if they have left a transaction open. */
+  runAll(sqls: readonly string[]): Expected[] {
+    const answers = sqls.map((sql) => this.run(sql));
+    return this.inTransaction ? [...answers, this.run("ROLLBACK")] : answers;
+  }
+
+  runUntilError(sqls: readonly string[]): Expected[] {
+    const answers: Expected[] = [];
+    for (const sql of sqls) if (!answers.some(hasFailed)) answers.push(this.run(sql));
+    return answers;
+  }
+
+  /** Runs all statements or none. If the COMMIT fails, its answer is the only one. */
+  runAtomically(sqls: readonly string[]): Expected[] {
+    const answers = this.runUntilError(["BEGIN", ...sqls, "COMMIT"]).slice(1);
+    if (this.inTransaction) this.run("ROLLBACK");
+    const commit = answers[sqls.length];
+    return commit && hasFailed(commit) ? [commit] : answers.slice(0, sqls.length);
+  }
+
+  /** Begins a transaction, and runs statements until one of them ends it. */
+  runInTransaction(sqls: readonly string[]): Expected[] {
+    this.run("BEGIN");
+    return sqls.flatMap((sql) => (this.inTransaction ? this.run(sql) : []));
+  }
+
+  [Symbol.dispose](): void {
+    this.db.close();
+  }
+
+  #answer(sql: string, values: readonly SqlValue[]): Answer {
+    const idBefore = capi.sqlite3_last_insert_rowid(this.db);
+    const statement = this.db.prepare(sql);
+    try {
+      if (values.length > 0) statement.bind(values);
+      const rows = [];
+      while (statement.step()) rows.push(statement.get([]).map(exactValue));
+      const columns = statement.columnCount === 0 ? [] : statement.getColumnNames();
+      if (!/^(?:INSERT|REPLACE|UPDATE|DELETE)/.test(sql)) return { columns, rows };
+      const id = capi.sqlite3_last_insert_rowid(this.db);
+      const hasInserted = id !== idBefore && /^(?:INSERT|REPLACE)/.test(sql);
+      return { columns, rows, changes: this.db.changes(), lastId: hasInserted ? Number(id) : undefined };
+    } finally {
+      statement.finalize();
+    }
+  }
+
+  #exec(sql: string): void {
+    capi.sqlite3_exec(this.db, sql, 0, 0, 0);
+  }
+}
