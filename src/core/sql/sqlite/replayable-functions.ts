@@ -55,8 +55,8 @@ export function replayableFunctions(
     ),
     rowId: defined(rowIds.name, 1, (context, value) => {
       const type = exports.sqlite3_value_numeric_type(value);
-      if (type === StorageClass.text || type === StorageClass.blob)
-        return exports.sqlite3_result_error_code(context, ResultCode.mismatch);
+      // SQLite rejects a fraction as it would reject this value: when it stores the row, after the earlier rows and their errors.
+      if (type === StorageClass.text || type === StorageClass.blob) return exports.sqlite3_result_double(context, 0.5);
       const given = type === StorageClass.null ? null : exports.sqlite3_value_int64(value);
       const id = rowIds.idOf(exports.sqlite3_user_data(context), given);
       if (type === StorageClass.real) exports.sqlite3_result_double(context, exports.sqlite3_value_double(value));
