@@ -212,8 +212,8 @@ export class HranaSession<Pages> {
   resume(error: Failure | null): SessionStep<Pages> {
     const isPageCommit = this.#pause === "commit" && this.#scope.toReplay === null;
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
-    // A virtual table may have cached what SQLite has committed and the engine has refused.
-    this.#scope.isSuspect ||= isPageCommit && error !== null;
+    // SQLite believes in a commit that the engine has refused. An inline session can't have changed the schema or a virtual table.
+    if (isPageCommit && error !== null && !this.#isInline) this.#context.connection.forgetSchema();
     try {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
       // Unlike an interrupt, an abort ends the transaction even during a read. The stream must not silently continue in autocommit.

@@ -1,7 +1,6 @@
 import {
   type Failure,
   ignoredRows,
-  isConstraint,
   isSqlError,
   isTransient,
   mayLeaveRows,
@@ -48,8 +47,8 @@ export function* runStatement(
   if (end !== null && isTransient(end)) scope.effects.undo(scope.isAutocommit);
   if (end !== null && statement.countsChanges && mayLeaveRows(end)) scope.failedMidway();
   scope.ended();
-  // With `OR FAIL` or `RAISE(FAIL)`, SQLite commits the rows that came before the violation.
-  const mayKeepRows = end === null || (isOwnTransaction && isSqlError(end) && isConstraint(end.code));
+  // A statement can fail and yet commit, as with `OR FAIL`. The session's pages know whether it has.
+  const mayKeepRows = end === null || (isOwnTransaction && isSqlError(end));
   return (mayKeepRows && scope.needsCommit() ? yield "commit" : null) ?? end;
 }
 

@@ -46,6 +46,8 @@ export interface SessionSettings {
   readonly timeoutMs?: number;
   /** Returns false if the lock does not cover a database that was attached later. */
   hasAllLocks?(): boolean;
+  /** Returns whether SQLite has committed pages. It can do so in what it calls a read, such as `PRAGMA optimize`. */
+  hasCommit?(): boolean;
 }
 
 const outsideTransaction: Failure = {
@@ -290,7 +292,7 @@ export class SessionScope extends Scope {
 
   /** True after COMMIT, RELEASE of the outermost savepoint or an autocommit write, whose changes must go to the engine. */
   override needsCommit(): boolean {
-    return this.#mayCommit && this.isAutocommit;
+    return (this.#mayCommit || this.#settings.hasCommit?.() === true) && this.isAutocommit;
   }
 
   /** The first statement after a transaction must see what others have committed meanwhile. */

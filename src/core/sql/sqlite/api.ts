@@ -42,6 +42,8 @@ export interface SnapshotStore extends PageStore {
    * page cache exactly when the snapshot has changed.
    */
   readonly stamp: number;
+  /** Changes whenever the next read may find a schema that another connection has written. Unlike `stamp`, it needs no pin. */
+  readonly view: number;
   /** Returns all pages that may differ between the snapshot with this stamp and the pinned one, or null if unknown. */
   changedSince?(stamp: number): Iterable<number> | null;
   /** True while a backup reads the pages, which would gain nothing from a scan cache. */
@@ -49,7 +51,10 @@ export interface SnapshotStore extends PageStore {
 }
 
 /** Pages of an open transaction: those that it has written, over a pinned snapshot. */
-export interface TransactionStore extends SnapshotStore, WritablePageStore {}
+export interface TransactionStore extends SnapshotStore, WritablePageStore {
+  /** Called when SQLite has committed what it has written. */
+  onCommit?(): void;
+}
 
 /** SQLite's error message and extended result code. */
 export interface SqlError {

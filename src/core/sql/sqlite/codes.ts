@@ -9,8 +9,8 @@ export const ResultCode = {
   notFound: 12,
   full: 13,
   cantOpen: 14,
+  schema: 17,
   constraint: 19,
-  mismatch: 20,
   auth: 23,
   row: 100,
   done: 101,
@@ -122,3 +122,6 @@ export const namingRandomRowId = (message: string): string =>
     /near "ROWID": syntax error$/i,
     "$&: libSQL's RANDOM ROWID is not supported. Create the table without it, and insert abs(random()) as the ID if you need that",
   );
+
+/** `SQLITE_FCNTL_COMMIT_PHASETWO`. */
+export const commitPhaseTwo = 22;

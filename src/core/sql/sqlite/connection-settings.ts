@@ -10,7 +10,7 @@ const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, "case_se
 const secureDeletePragma = "secure_delete";
 const settingPattern = /^-?\w{1,20}$/;
 
-interface Owner extends Pick<SqlConnection, "run" | "firstColumn"> {
+interface Owner extends Pick<SqlConnection, "read" | "firstColumn"> {
   readonly heap: Heap;
   readonly database: number;
   readonly hasTableRules: boolean;
@@ -109,7 +109,8 @@ export class Settings implements ChangeableSettings {
 
   #setPragma(pragma: string, value: string): void {
     // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
-    if (pragma === autoVacuumPragma) this.#owner.run(`PRAGMA ${pragma}=${value}`);
+    // It sets the connection while it is prepared. Running it would also write to the database, as the client's own has already done.
+    if (pragma === autoVacuumPragma) this.#owner.read(`EXPLAIN PRAGMA ${pragma}=${value}`, () => undefined);
     else this.#owner.mustRun(`PRAGMA ${pragma}=${value}`);
   }
 

@@ -38,6 +38,7 @@ import type { Heap } from "./heap.ts";
 import { InnerTableGuard, refreshSearchIndexes } from "./inner-tables.ts";
 import type { InstanceState, NativeConnection } from "./instance-state.ts";
 import type { ObservedWrites } from "./observed-writes.ts";
+import type { PageFile } from "./page-file.ts";
 import { Analyses, isAnalyze, ParsedSchema } from "./parsed-schema.ts";
 import type { ReplayableFunctions } from "./replayable-functions.ts";
 import { ReservedRowIds } from "./reserved-row-ids.ts";
@@ -64,8 +65,6 @@ const idleCacheBytes = 64 * 1024;
 /** A SQL length limit that just fits quolite's own PRAGMAs and SQLite's definition of its schema table. */
 const pragmaBytesMax = 100;
 
-/** SQLite prepares this statement again after each change of the schema, so its number of preparations identifies the schema. */
-const schemaProbe = "SELECT 1 FROM main.sqlite_schema WHERE 0";
 const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${indexBytesMax}, '', sql) FROM main.sqlite_schema WHERE type = 'index'`;
 
 /**
@@ -103,7 +102,7 @@ export class Connection implements NativeConnection {
   /** The `replayableFunctions` that it has. They are added on first use, because SQLite's own are faster. */
   readonly #replayable = new Set<string>();
   readonly #window: SqlWindow;
-  readonly #schema: ParsedSchema;
+  readonly schema: ParsedSchema;
   readonly #guard: InnerTableGuard;
   readonly #tableGuard: TableGuard = new TableGuard(this);
   readonly authorizer: Authorizer;
@@ -115,17 +114,20 @@ export class Connection implements NativeConnection {
   readonly #attachments: Attachments;
   /** True during `describing`. */
   #isDescribing = false;
-  /** Counts the schema-changing statements prepared here, and the changes by other connections that it has noticed. */
-  #schemaChanges = 0;
-  /** Version of the schema at the last `refresh`. */
-  #schemaVersion: string | undefined;
-  /** The result of `#indexedLiterals`, with the preparations of `schemaProbe` for which it holds. */
-  #indexed: { readonly preparations: number; readonly literals: IndexedLiterals } | null = null;
+  /** The result of `#indexedLiterals`, with the generation of the schema for which it holds. */
+  #indexed: { readonly generation: number; readonly literals: IndexedLiterals } | null = null;
   readonly analyses: Analyses = new Analyses(this);
   readonly #schemaMemory = new SchemaMemory();
   #interruptCheck: ((isWatchdog: boolean) => boolean) | null = null;
 
-  constructor(shared: InstanceState, database: number, number: number, role: Role, options: ConnectionOptions) {
+  constructor(
+    shared: InstanceState,
+    database: number,
+    number: number,
+    role: Role,
+    file: PageFile,
+    options: ConnectionOptions,
+  ) {
     this.heap = shared.heap;
     this.memory = shared.memory;
     this.shared = shared;
@@ -135,12 +137,12 @@ export class Connection implements NativeConnection {
     this.settings = new Settings(this, options.foreignKeys);
     this.#attachments = new Attachments(this, options.attach);
     this.#window = new SqlWindow(shared.heap);
-    this.#schema = new ParsedSchema(this);
-    this.#guard = new InnerTableGuard(this, this.#schema);
+    this.schema = new ParsedSchema(this, file);
+    this.#guard = new InnerTableGuard(this, this.schema);
     this.authorizer = new Authorizer(this, role, options, this.#guard, this.#tableGuard);
     this.#role = role;
     this.hasher = shared.hasher;
-    this.rowIds = new ReservedRowIds(this, this.#schema);
+    this.rowIds = new ReservedRowIds(this, this.schema);
     if (role === "writer") this.rowIds.source = "shared";
     this.watchdog = shared.createWatchdog();
   }
@@ -163,11 +165,12 @@ export class Connection implements NativeConnection {
 
   prepare(sql: Uint8Array, from: number, tape: StatementTape | null = null): Outcome<PreparedText, SqlError> {
     if (this.isAborted) return failed(interrupted);
+    this.schema.verify();
     if (tape !== null && !(this.#define("random") && (this.#options.isShort === true || this.#define("randomblob"))))
       tape.spoil();
     let prepared = this.#prepareWithRebuildGuard(sql, from);
     if (prepared.ok && prepared.value.statement !== null && this.#role !== "reader")
-      this.rowIds.note(prepared.value.statement, sql.subarray(from, prepared.value.tail), tape, this.#schemaChanges);
+      this.rowIds.note(prepared.value.statement, sql.subarray(from, prepared.value.tail), tape);
     if (prepared.ok && prepared.value.statement?.countsChanges === true && this.rowIds.watch(tape))
       prepared = this.#withReservedIds(prepared.value, sql.subarray(from, prepared.value.tail), tape);
     if (prepared.ok && prepared.value.statement?.countsChanges === true) this.rowIds.follow(tape);
@@ -194,7 +197,7 @@ export class Connection implements NativeConnection {
 
   /** Replaces an INSERT by one that takes its row IDs from a sequence, where that is needed and possible. */
   #withReservedIds(plain: Prepared, sql: Uint8Array, tape: StatementTape | null): Outcome<Prepared, SqlError> {
-    const rewritten = plain.statement && this.rowIds.rewrite(plain.statement, sql, tape, this.#schemaChanges);
+    const rewritten = plain.statement && this.rowIds.rewrite(plain.statement, sql, tape);
     if (rewritten === null) return done(plain);
     const { insert } = this.rowIds;
     this.authorizer.reservedTable = insert?.table ?? null;
@@ -245,23 +248,18 @@ export class Connection implements NativeConnection {
     if (cacheable) {
       const idle = this.#cache.take(sql, from);
       if (idle !== null) {
-        if (this.#mayReuse(idle)) return done({ statement: idle, tail: from + idle.info.length });
+        if (idle.info.schemaGeneration === this.schema.generation)
+          return done({ statement: idle, tail: from + idle.info.length });
         this.#finalize(idle);
       }
       const statement = from === 0 && this.#role === "reader" ? this.#prepareParameterized(sql) : null;
       if (statement !== null) return done({ statement, tail: sql.length });
     }
     const first = this.#prepare(sql, from, cacheable);
-    if (first.ok) {
-      const { statement } = first.value;
-      if (statement === null || statement.readonly || !this.#guard.suspects(statement.info.guardedChanges))
-        return first;
-      // The writes may come from a virtual table's module, which prepares its own statements on first use. So prepare again.
-      this.#finalize(statement);
-    } else if (first.error.code === ResultCode.error) {
-      // SQLite only suspects a stale schema if a table or column is missing, so reload it and retry.
-      this.#schema.update();
-    } else return first;
+    const statement = first.ok ? first.value.statement : null;
+    if (statement === null || statement.readonly || !this.#guard.suspects(statement.info.guardedChanges)) return first;
+    // The writes may come from a virtual table's module, which prepares its own statements on first use. So prepare again.
+    this.#finalize(statement);
     const second = this.#prepare(sql, from, cacheable);
     if (!second.ok || second.value.statement?.readonly !== false) return second;
     const refusal = this.#guard.refusal(second.value.statement.info.guardedChanges);
@@ -278,35 +276,26 @@ export class Connection implements NativeConnection {
     const prepared = this.#prepareGuarded(parameterized.text, 0);
     const statement = prepared.ok ? prepared.value.statement : null;
     if (statement === null) return null;
-    // An outdated statement would describe the old columns, and report a missing one only when it runs.
-    if (statement.info.schemaChanges !== this.#schemaChanges) this.#finalize(statement);
-    else if (statement.text.length === 0 || statement.isPreparedEachRun) statement.release();
-    else {
-      statement.bindLiterals(parameterized.literals);
-      return statement;
+    if (statement.text.length === 0 || statement.isPreparedEachRun) {
+      statement.release();
+      return null;
     }
-    return null;
+    statement.bindLiterals(parameterized.literals);
+    return statement;
   }
 
-  /** Returns null if they are unknown. If the schema has changed, it also makes the cached statements outdated. */
+  /** Returns null if they are unknown. */
   #indexedLiterals(): IndexedLiterals | null {
-    const generation = this.schemaGeneration();
-    if (!generation.ok || this.attached.size > 0) return null;
-    const preparations = generation.value;
-    if (this.#indexed?.preparations === preparations) return this.#indexed.literals;
-    this.#schemaChanges++;
+    if (this.attached.size > 0) return null;
+    if (this.#indexed?.generation === this.schema.generation) return this.#indexed.literals;
+    if (!this.schema.load().ok) return null;
     const literals = new IndexedLiterals();
     // If the search could be interrupted, every read would begin it again.
     const { ok } = this.uninterrupted(() =>
       this.read(indexTexts, (row) => literals.add(row.columnNumber(0), row.columnBytes(1))),
     );
-    this.#indexed = ok ? { preparations, literals } : null;
+    this.#indexed = ok ? { generation: this.schema.generation, literals } : null;
     return ok ? literals : null;
-  }
-
-  schemaGeneration(): Outcome<number, SqlError> {
-    const probed = this.run(schemaProbe);
-    return probed.ok ? done(present(this.#own.get(schemaProbe), "the probe stays prepared").preparations) : probed;
   }
 
   describing<T>(work: () => T): T {
@@ -407,6 +396,7 @@ export class Connection implements NativeConnection {
 
   read(sql: string | Uint8Array, onRow: (row: SqlStatement) => void): Outcome<null, SqlError> {
     return this.#trust(() => {
+      this.schema.verify();
       const prepared = this.#prepare(typeof sql === "string" ? new TextEncoder().encode(sql) : sql, 0, false);
       if (!prepared.ok) return prepared;
       const { statement } = prepared.value;
@@ -430,11 +420,11 @@ export class Connection implements NativeConnection {
   }
 
   hasTable(name: string): boolean {
-    return this.#schema.has(name);
+    return this.schema.has(name);
   }
 
   hasColumn(table: string, column: string): boolean {
-    return this.uninterrupted(() => this.#schema.has(table, column));
+    return this.uninterrupted(() => this.schema.has(table, column));
   }
 
   get attached(): ReadonlyMap<string, string> {
@@ -507,8 +497,7 @@ export class Connection implements NativeConnection {
   }
 
   forgetSchema(): void {
-    this.#schemaChanges++;
-    this.mustRun("PRAGMA writable_schema=RESET");
+    this.schema.forget();
     // A transaction may have changed statistics that its rollback restores.
     this.authorizer.mayHaveLoaded &&= this.inTransaction;
   }
@@ -522,7 +511,7 @@ export class Connection implements NativeConnection {
     this.#window.free();
     if (use.cacheBytes() > idleCacheBytes) this.run("PRAGMA shrink_memory");
     const schemaMemory = this.#schemaMemory;
-    const isMeasured = schemaMemory.update(use, this.#schemaChanges, this.#cache.addedCount);
+    const isMeasured = schemaMemory.update(use, this.schema.generation, this.#cache.addedCount);
     const evicted = isMeasured && schemaMemory.bytes > bytesMax ? this.#cache.trim(0) : [];
     for (const statement of evicted) this.#finalize(statement);
     if (evicted.length > 0) schemaMemory.measure(use);
@@ -532,9 +521,8 @@ export class Connection implements NativeConnection {
   refresh(): boolean {
     // SQLite releases its lock after the next read, and validates its page cache when it takes the lock again.
     this.mustRun("PRAGMA locking_mode=NORMAL; PRAGMA schema_version");
-    if (this.#options.isShort !== true) this.#followSchema();
     this.mustRun("PRAGMA locking_mode=EXCLUSIVE");
-    return this.heap.exports.sqlite3_txn_state(this.database, 0) === 0;
+    return !this.#isLocked;
   }
 
   close(): void {
@@ -588,6 +576,18 @@ export class Connection implements NativeConnection {
     if (ended) this.observed?.ended(statement);
   }
 
+  /** Called after a step that has failed, or that may have ended a transaction or a savepoint. */
+  afterUndo(statement: Statement): void {
+    if (this.isAborted || this.heap.broken) return;
+    // If a write fails while R-Tree has a node open, SQLite keeps its lock, and so its snapshot, until another read has ended.
+    if (!statement.readonly && !this.inTransaction && this.#isLocked) this.run("PRAGMA schema_version");
+    this.schema.afterUndo();
+  }
+
+  get #isLocked(): boolean {
+    return this.heap.exports.sqlite3_txn_state(this.database, 0) !== 0;
+  }
+
   /** Caches or finalizes a statement that is idle again. */
   releaseStatement(statement: Statement): void {
     statement.tape = this.tape = null;
@@ -620,23 +620,6 @@ export class Connection implements NativeConnection {
     return true;
   }
 
-  /**
-   * Returns false for a cached write that predates a schema change. SQLite would re-prepare it while running it, where
-   * the guard can't tell its writes from those of a virtual table's module.
-   */
-  #mayReuse(statement: Statement): boolean {
-    return statement.readonly || statement.info.schemaChanges === this.#schemaChanges;
-  }
-
-  /** Reads the schema again if another connection may have changed it. */
-  #followSchema(): void {
-    const [version] = this.firstColumn("PRAGMA schema_version");
-    if (version === this.#schemaVersion) return;
-    this.#schemaVersion = version;
-    this.#schemaChanges++;
-    this.#schema.update();
-  }
-
   #prepare(sql: Uint8Array, from: number, cacheable: boolean): Outcome<Prepared, SqlError> {
     const { heap, outPointer } = this.shared;
     if (this.isAborted) return failed(interrupted);
@@ -649,9 +632,6 @@ export class Connection implements NativeConnection {
     const kind = statementKind(sql, from);
     const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this) : null;
     if (typeof refusal === "string") return failed({ code: ResultCode.error, message: refusal });
-    // Other statements check the schema's version when they run, but these get their answer while they are prepared.
-    if (!this.authorizer.trusted && (kind === "pragma" || kind === "explain" || this.#isDescribing))
-      this.#schema.update();
     // A PRAGMA may take effect while it is prepared, so a cached one would do nothing.
     const kept = cacheable && (kind === "change" || kind === "with" || kind === "transaction" || kind === "other");
     let previousError = "";
@@ -696,7 +676,6 @@ export class Connection implements NativeConnection {
       this.#statements.push(found.pointer);
       // The guard must see each change of the schema.
       const changesSchema = kind === "other" && heap.exports.sqlite3_stmt_readonly(found.pointer) === 0;
-      if (changesSchema) this.#schemaChanges++;
       const statement = new Statement(this, {
         ...found,
         kind,
@@ -708,7 +687,8 @@ export class Connection implements NativeConnection {
         mayAnalyze: !this.authorizer.trusted && (kind === "pragma" || (changesSchema && isAnalyze(sql, from))),
         rebuildsTable: this.authorizer.rebuildsTable,
         guardedChanges,
-        schemaChanges: this.#schemaChanges,
+        changesSchema,
+        schemaGeneration: this.schema.generation,
       });
       if (this.authorizer.searchesRows && this.#role !== "reader") this.rowIds.queries.add(statement);
       if (this.authorizer.checksIntegrity) refreshSearchIndexes(this);
@@ -720,7 +700,6 @@ export class Connection implements NativeConnection {
   /** Compiles a statement that reads a schema table again, if that has tables to hide. Returns null if this connection can't. */
   #filtered(pointer: number, compile: () => number): Pick<Statement["info"], "pointer" | "filteredSchema"> | null {
     const { heap, outPointer } = this.shared;
-    this.#schema.update();
     const isWhole = heap.string(heap.exports.sqlite3_sql(pointer)).includes(wholeSchema);
     const index = isWhole ? null : this.schemaFilter.target();
     if (index === null) return { pointer, filteredSchema: null };
@@ -755,8 +734,7 @@ export class Connection implements NativeConnection {
       if (statement === null) return done(null);
       const result = this.#runToEnd(statement);
       const isWhole = tail === bytes.length && statement.text.length === bytes.length;
-      const hasRoom = this.#own.size < ownStatementsMax || sql === schemaProbe;
-      if (result.ok && isWhole && hasRoom) this.#own.set(sql, statement);
+      if (result.ok && isWhole && this.#own.size < ownStatementsMax) this.#own.set(sql, statement);
       else this.#finalize(statement);
       if (!result.ok) return result;
       from = tail;

@@ -306,7 +306,7 @@ class Instance implements Sqlite {
     const free = this.#connections.indexOf(null);
     const number = free === -1 ? this.#connections.length : free;
     const role = isWriter ? "writer" : flags === OpenFlag.readOnly ? "reader" : "session";
-    const connection = new Connection(this.#shared, database, number, role, options);
+    const connection = new Connection(this.#shared, database, number, role, file, options);
     this.#connections[number] = connection;
     try {
       this.#configure(connection, options);

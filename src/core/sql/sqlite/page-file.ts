@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import type { PageStore, SnapshotStore, WritablePageStore } from "./api.ts";
+import type { PageStore, SnapshotStore, TransactionStore, WritablePageStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { ScanCaches } from "./scan-cache.ts";
@@ -18,6 +18,8 @@ export interface VfsFile {
   lock?(level: number): void;
   /** `level` is the remaining lock: 0 (none) or 1 (SHARED). */
   unlock?(level: number): void;
+  /** Called at the end of each COMMIT. */
+  onCommit?(): void;
   close?(): void;
 }
 
@@ -39,6 +41,8 @@ const lockShared = 1;
 
 /** A database file over a page store. */
 export abstract class PageFile implements VfsFile {
+  /** See `SnapshotStore`. */
+  abstract readonly view: number;
   onPageRead: (() => void) | undefined;
   protected readonly heap: Heap;
   readonly #store: PageStore;
@@ -145,6 +149,7 @@ export abstract class PageFile implements VfsFile {
  * it only when pages were changed behind its back (`SqlConnection.refresh`).
  */
 export class WriterFile extends PageFile {
+  view = 0;
   #isOutdated = false;
 
   constructor(heap: Heap, store: WritablePageStore) {
@@ -160,7 +165,9 @@ export class WriterFile extends PageFile {
   }
 
   unlock(level: number): void {
-    if (level < lockShared) this.#isOutdated = true;
+    if (level >= lockShared) return;
+    this.#isOutdated = true;
+    this.view++;
   }
 }
 
@@ -170,15 +177,24 @@ export class WriterFile extends PageFile {
  */
 export class ReaderFile extends PageFile {
   readonly #store: SnapshotStore;
+  declare readonly written: TransactionStore | null;
   #pinned = false;
   /** The part of page 1 that SQLite compares, as last read. */
   readonly #version = new Uint8Array(versionBytes);
   readonly #versionFields = new DataView(this.#version.buffer);
 
   /** A session also passes its store as `written`. */
-  constructor(heap: Heap, store: SnapshotStore, written: WritablePageStore | null = null) {
+  constructor(heap: Heap, store: SnapshotStore, written: TransactionStore | null = null) {
     super(heap, store, written);
     this.#store = store;
+  }
+
+  get view(): number {
+    return this.#store.view;
+  }
+
+  onCommit(): void {
+    this.written?.onCommit?.();
   }
 
   override read(into: number, length: number, offset: number): number {

@@ -1,5 +1,20 @@
+/**
+ * The rule for everything that a connection remembers about a schema: **a parsed schema is valid only for the pages against which it was last
+ * checked, and whatever was derived from it, such as a cached statement, only for its `generation`.**
+ *
+ * SQLite's own check is too weak for us. It runs only when a statement opens a table, which a view of constants, a PRAGMA and an EXPLAIN
+ * don't. It also compares only version numbers, and once a change was undone, another connection can give its number to another schema.
+ * So the schema is checked at two moments:
+ *
+ * - before it is used, if the connection has been shown other pages (`verify`);
+ * - right after anything that may have undone the connection's own change, while that number is still unused (`afterUndo`).
+ *
+ * Numbers mean nothing if the pages don't continue the history that SQLite has seen: in another database, after a load, or after a commit
+ * that the cluster has refused. Whoever shows such pages must compare the schema's bytes, or call `forget`.
+ */
+import type { Outcome } from "../../base/mod.ts";
 import { quotedName, WordReader } from "../words/mod.ts";
-import type { SqlConnection, SqlError } from "./api.ts";
+import type { SnapshotStore, SqlConnection, SqlError } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { NativeConnection } from "./instance-state.ts";
@@ -7,20 +22,103 @@ import { mayBeReserved } from "./own-tables.ts";
 
 const encoder = new TextEncoder();
 /** A missing table makes SQLite compare its schema version with the file's. No client can create this table. */
-const missingTable = "SELECT 1 FROM main.sqlite_missing";
+const missingTable = encoder.encode("SELECT 1 FROM main.sqlite_missing");
 
-/** The schema that a connection holds in memory. Unlike queries, these calls leave no lock or snapshot behind. */
+/** Offsets in SQLite's private structures `sqlite3`, `Db` and `Schema`. The tests fail if a new SQLite moves them. */
+const at = {
+  databases: 16,
+  databaseCount: 20,
+  databaseBytes: 16,
+  schema: 12,
+  version: 0,
+  resets: 4,
+  tables: 16,
+} as const;
+
+interface Owner extends NativeConnection {
+  mustRun(sql: string): void;
+}
+
+/** The schema that a connection holds in memory. Except for `load`, these calls leave no lock or snapshot behind. */
 export class ParsedSchema {
-  readonly #owner: NativeConnection;
+  readonly #owner: Owner;
+  readonly #pages: Pick<SnapshotStore, "view">;
+  /** The `view` of the pages against which it was last checked. */
+  #checkedView: number | null = null;
+  /** True from a statement that changes the schema until the end of its transaction. */
+  #isUncommitted = false;
+  #generation = 0;
+  /** SQLite's version and count of resets for each database, as of `#generation`. */
+  readonly #marks: number[] = [];
 
-  constructor(owner: NativeConnection) {
+  constructor(owner: Owner, pages: Pick<SnapshotStore, "view">) {
     this.#owner = owner;
+    this.#pages = pages;
+  }
+
+  /** Changes whenever SQLite has changed or discarded the parsed schema of any database, for whatever reason. */
+  get generation(): number {
+    const { heap } = this.#owner;
+    const marks = this.#marks;
+    const count = this.databaseCount;
+    let isSame = marks.length === 2 * count;
+    for (let index = 0; index < count; index++) {
+      const schema = this.#schemaOf(index);
+      const version = heap.word(schema + at.version);
+      const resets = heap.word(schema + at.resets);
+      isSame &&= marks[2 * index] === version && marks[2 * index + 1] === resets;
+      marks[2 * index] = version;
+      marks[2 * index + 1] = resets;
+    }
+    if (isSame) return this.#generation;
+    marks.length = 2 * count;
+    return ++this.#generation;
+  }
+
+  /** Call before the schema is used. Discards it if another connection has changed it. */
+  verify(): void {
+    const { view } = this.#pages;
+    if (view !== this.#checkedView && this.#compareVersions()) this.#checkedView = view;
+  }
+
+  /** Parses the schema if necessary. Call it before work that can't be interrupted, because parsing can take any time. */
+  load(): Outcome<null, SqlError> {
+    return this.#owner.run("SELECT 1 FROM main.sqlite_schema WHERE 0");
+  }
+
+  /** Call before a statement runs that may change the schema. */
+  beforeChange(): void {
+    this.#isUncommitted = true;
+  }
+
+  /** Call after a statement has failed, and after each one that ends a transaction or a savepoint. */
+  afterUndo(): void {
+    if (!this.#isUncommitted) return;
+    this.#isUncommitted = this.#owner.inTransaction;
+    if (!this.#compareVersions()) this.forget();
+  }
+
+  /** Makes SQLite read the schema again, even if its version is the same. */
+  forget(): void {
+    this.#owner.mustRun("PRAGMA writable_schema=RESET");
+  }
+
+  /** Counts `main`, `temp` and the attached databases. */
+  get databaseCount(): number {
+    return this.#owner.heap.word(this.#owner.database + at.databaseCount);
+  }
+
+  /** Returns a pointer to the first entry in a database's hash of tables, or 0 if its schema is not parsed. */
+  firstTableOf(index: number): number {
+    const schema = this.#schemaOf(index);
+    return schema === 0 ? 0 : this.#owner.heap.word(schema + at.tables);
   }
 
   /** Whether the table exists, and has `column` unless that is null. Views don't count. */
   has(table: string, column: string | null = null): boolean {
     const { heap, database, shared } = this.#owner;
-    const code = this.#call(`${table}\0${column ?? ""}`, (name) => {
+    this.verify();
+    const code = this.#call(encoder.encode(`${table}\0${column ?? ""}`), (name) => {
       const columnName = column === null ? 0 : heap.bytes.indexOf(0, name) + 1;
       return heap.exports.sqlite3_table_column_metadata(database, 0, name, columnName, 0, 0, 0, 0, shared.outPointer);
     });
@@ -33,22 +131,36 @@ export class ParsedSchema {
     return this.has(table, "_rowid_") ? heap.word(shared.outPointer) !== 0 : null;
   }
 
-  /** Reads the schema again if another connection has changed it. */
-  update(): void {
+  #schemaOf(index: number): number {
+    const { heap, database } = this.#owner;
+    return heap.word(heap.word(database + at.databases) + index * at.databaseBytes + at.schema);
+  }
+
+  /** Makes SQLite discard each schema whose version differs from the stored one. Returns false if it could not tell. */
+  #compareVersions(): boolean {
     const { heap, database, shared } = this.#owner;
-    this.#call(missingTable, (sql) => heap.exports.sqlite3_prepare_v3(database, sql, -1, 0, shared.outPointer, 0));
+    // The comparison would first parse a missing schema, which can take long, and which the next statement may not need.
+    if (!this.#isAnyParsed()) return true;
+    const prepare = (sql: number): number =>
+      heap.exports.sqlite3_prepare_v3(database, sql, -1, 0, shared.outPointer, 0);
+    return this.#call(missingTable, prepare) === ResultCode.error;
+  }
+
+  #isAnyParsed(): boolean {
+    for (let index = 0; index < this.databaseCount; index++) if (this.firstTableOf(index) !== 0) return true;
+    return false;
   }
 
   /** Calls SQLite with a pointer to the text, and returns its result code. */
-  #call(text: string, work: (pointer: number) => number): number {
+  #call(text: Uint8Array, work: (pointer: number) => number): number {
     const owner = this.#owner;
     if (owner.isAborted) return ResultCode.interrupt;
-    const pointer = owner.shared.bindScratch.takeText(encoder.encode(text));
+    const pointer = owner.shared.bindScratch.takeText(text);
     return pointer === 0 ? ResultCode.noMemory : owner.heap.enter(owner, () => work(pointer));
   }
 }
 
-type Owner = Pick<SqlConnection, "run" | "firstColumn" | "uninterrupted"> & { readonly heap: Heap };
+type Analyzer = Pick<SqlConnection, "run" | "firstColumn" | "uninterrupted"> & { readonly heap: Heap };
 
 export const isAnalyze = (sql: Uint8Array, from: number): boolean => new WordReader(sql, from).take("analyze");
 
@@ -57,11 +169,11 @@ export const isAnalyze = (sql: Uint8Array, from: number): boolean => new WordRea
  * would keep their old plans. Raising that version after each analysis makes all of them reload, through SQLite's own check.
  */
 export class Analyses {
-  readonly #owner: Owner;
+  readonly #owner: Analyzer;
   /** Those that the client's statement analyzes. `PRAGMA optimize` decides that only while it runs. */
   readonly #databases = new Set<string>();
 
-  constructor(owner: Owner) {
+  constructor(owner: Analyzer) {
     this.#owner = owner;
   }
 

@@ -131,7 +131,7 @@ export class ReservedRowIds implements RowIds {
   readonly #known = new WeakMap<SqlStatement, KnownInsert | null>();
   /** The result of the last `#keyOf`. */
   #lastKey = { name: "", key: 0n };
-  readonly #plans = new WeakMap<Statement, { readonly plan: StatementPlan | null; readonly schemaChanges: number }>();
+  readonly #plans = new WeakMap<Statement, { readonly plan: StatementPlan | null; readonly generation: number }>();
   /** The plan of the last statement. */
   #plan: StatementPlan | null = null;
   /** The open transaction's statements from before any sequence was in use, which have not been explained yet. */
@@ -150,15 +150,15 @@ export class ReservedRowIds implements RowIds {
     this.#schema = schema;
   }
 
-  /** Call before each statement. `schemaChanges` counts the connection's DDL. */
-  note(statement: Statement, sql: Uint8Array, tape: StatementTape | null, schemaChanges: number): void {
+  /** Call before each statement. */
+  note(statement: Statement, sql: Uint8Array, tape: StatementTape | null): void {
     this.#hasWritten ||= !statement.readonly;
     const isParallel = this.#isParallel(tape);
     const isNeeded =
       statement.explain === 0 && (this.queries.has(statement) || (isParallel && statement.countsChanges));
     if (isParallel || this.#connection.shared.sequences.isInUse) {
-      for (const earlier of this.#postponed.splice(0)) this.#explain(earlier, earlier.text, schemaChanges);
-      this.#plan = isNeeded ? this.#explain(statement, sql, schemaChanges) : null;
+      for (const earlier of this.#postponed.splice(0)) this.#explain(earlier, earlier.text);
+      this.#plan = isNeeded ? this.#explain(statement, sql) : null;
     } else if (isNeeded && this.#postponed.length < postponedMax) this.#postponed.push(statement);
     else this.#isAllOrdered ||= isNeeded;
   }
@@ -168,12 +168,13 @@ export class ReservedRowIds implements RowIds {
     return this.source === "reserved" || typeof tape?.original?.effects === "bigint";
   }
 
-  #explain(statement: Statement, sql: Uint8Array, schemaChanges: number): StatementPlan | null {
+  #explain(statement: Statement, sql: Uint8Array): StatementPlan | null {
     const { tenant, attached } = this.#connection;
+    const { generation } = this.#schema;
     // An alias may stand for another database next time.
     const known = attached.size > 0 ? undefined : this.#plans.get(statement);
-    const plan = (known?.schemaChanges === schemaChanges ? known.plan : null) ?? planOf(this.#connection, sql);
-    if (plan !== known?.plan) this.#plans.set(statement, { plan, schemaChanges });
+    const plan = (known?.generation === generation ? known.plan : null) ?? planOf(this.#connection, sql);
+    if (plan !== known?.plan) this.#plans.set(statement, { plan, generation });
     this.#isAllOrdered ||= this.queries.has(statement) && !plan?.ordered;
     for (const table of plan?.ordered ?? []) this.#ordered.add(this.#keyOf(tenant?.name, table));
     return plan;
@@ -229,13 +230,8 @@ export class ReservedRowIds implements RowIds {
     return isOn;
   }
 
-  /** Returns the SQL to run instead of a statement and sets `insert`, or returns null. `schemaChanges` counts the connection's DDL. */
-  rewrite(
-    statement: SqlStatement,
-    sql: Uint8Array,
-    tape: StatementTape | null,
-    schemaChanges: number,
-  ): Uint8Array | null {
+  /** Returns the SQL to run instead of a statement and sets `insert`, or returns null. */
+  rewrite(statement: SqlStatement, sql: Uint8Array, tape: StatementTape | null): Uint8Array | null {
     const { shared, tenant, settings } = this.#connection;
     const original = tape?.original;
     const mayReserve = original === undefined ? this.source !== "sqlite" : original.rowIds.length > 0;
@@ -248,7 +244,7 @@ export class ReservedRowIds implements RowIds {
     const isUsual = sequence?.isHeld !== true || this.#ordered.has(key) || this.#isAllOrdered;
     if (this.source === "shared" && original === undefined && isUsual) return null;
     const version = this.#integer("PRAGMA main.schema_version");
-    const table = version === null ? null : this.#table(name, `${version} ${schemaChanges}`);
+    const table = version === null ? null : this.#table(name, `${version} ${this.#schema.generation}`);
     if (table !== known.table) {
       known.rewritten = table && this.#rewritten(sql, table);
       known.table = table;

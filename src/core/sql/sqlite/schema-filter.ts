@@ -11,15 +11,20 @@ import { Action } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ListingOwner } from "./listing-modules.ts";
 import { isHiddenTable, mayBeHidden, mayBeReserved } from "./own-tables.ts";
+import type { ParsedSchema } from "./parsed-schema.ts";
 
-/** Offsets in SQLite's private structures `sqlite3`, `Db`, `Schema` and `HashElem`. The tests fail if a new SQLite moves them. */
-const at = { databases: 16, databaseCount: 20, databaseBytes: 16, schema: 12, tables: 16, data: 8, key: 12 } as const;
+interface Owner extends NativeConnection {
+  readonly schema: ParsedSchema;
+}
+
+/** Offsets in SQLite's private structure `HashElem`. The tests fail if a new SQLite moves them. */
+const at = { data: 8, key: 12 } as const;
 const tempIndex = 1;
 const joinsByName = wordFinder(["using", "natural"]);
 
 /** One for each connection. The authorizer tells it which schema tables a statement reads. */
 export class SchemaFilter implements ListingOwner {
-  readonly #connection: NativeConnection;
+  readonly #connection: Owner;
   /** The databases whose schema tables the statement being prepared reads. */
   readonly #read = new Set<string>();
   /** True once the statement being prepared has changed the schema table. Its later reads are SQLite's own. */
@@ -28,7 +33,7 @@ export class SchemaFilter implements ListingOwner {
   #filtered: number | null = null;
   #isHidden = false;
 
-  constructor(connection: NativeConnection) {
+  constructor(connection: Owner) {
     this.#connection = connection;
   }
 
@@ -123,11 +128,10 @@ export class SchemaFilter implements ListingOwner {
 
   /** Yields the hash entries of the tables whose names may begin with `sqlite_` or `quolite_`, with the index of their database. */
   *#prefixedTables(): Generator<readonly [index: number, entry: number]> {
-    const { heap, database } = this.#connection;
-    for (let index = 0; index < heap.word(database + at.databaseCount); index++) {
-      const schema = heap.word(heap.word(database + at.databases) + index * at.databaseBytes + at.schema);
-      if (index === tempIndex || schema === 0) continue;
-      for (let entry = heap.word(schema + at.tables); entry !== 0; entry = heap.word(entry))
+    const { heap, schema } = this.#connection;
+    for (let index = 0; index < schema.databaseCount; index++) {
+      if (index === tempIndex) continue;
+      for (let entry = schema.firstTableOf(index); entry !== 0; entry = heap.word(entry))
         if (mayBeHidden(heap, heap.word(heap.word(entry + at.data)))) yield [index, entry];
     }
   }

@@ -19,7 +19,7 @@ import {
 import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
 import type { NativeConnection } from "./instance-state.ts";
-import type { Analyses } from "./parsed-schema.ts";
+import type { Analyses, ParsedSchema } from "./parsed-schema.ts";
 import type { SchemaFilter } from "./schema-filter.ts";
 import type { TableGuard } from "./table-guard.ts";
 import type { WasmExports } from "./wasm-exports.ts";
@@ -27,6 +27,7 @@ import type { WasmExports } from "./wasm-exports.ts";
 const int32Max = 0x7fffffff;
 /** Values up to this size are bound from a scratch buffer, which SQLite copies. Larger ones are handed over without that copy. */
 export const bindScratchBytes = 16 * 1024;
+const schemaChanged: SqlError = { code: ResultCode.schema, message: "database schema has changed" };
 const nothing = new Uint8Array(0);
 /** Parameters are tracked as the bits of a small integer. A statement with more keeps no bindings between its runs. */
 const trackedParametersMax = 30;
@@ -47,8 +48,9 @@ interface StatementInfo {
   readonly rebuildsTable: boolean;
   /** Its writes to tables that are named like shadow tables; null for none. */
   readonly guardedChanges: readonly TableChange[] | null;
-  /** The connection's count of schema changes when it prepared the statement. */
-  readonly schemaChanges: number;
+  readonly changesSchema: boolean;
+  /** The `generation` of the schema from which it was compiled. */
+  readonly schemaGeneration: number;
   /** Index of the database whose schema table it reads through the `SchemaFilter`, or null. */
   readonly filteredSchema: number | null;
 }
@@ -56,11 +58,13 @@ interface StatementInfo {
 interface Owner extends NativeConnection {
   readonly closed: boolean;
   readonly observed: object | null;
+  readonly schema: ParsedSchema;
   readonly schemaFilter: SchemaFilter;
   readonly analyses: Analyses;
   failure(code: number): SqlError;
   beforeStep(statement: Statement): void;
   afterStep(statement: Statement, ended: boolean): void;
+  afterUndo(statement: Statement): void;
   releaseStatement(statement: Statement): void;
 }
 
@@ -119,7 +123,7 @@ export class Statement implements SqlStatement {
     this.returning = this.countsChanges && heap.exports.sqlite3_column_count(pointer) > 0;
     this.#parameterCount = heap.exports.sqlite3_bind_parameter_count(pointer);
     this.#filteredSchema = this.#parameterCount > 0 || !this.readonly ? info.filteredSchema : null;
-    const isObserved = owner.observed !== null && !this.readonly && kind !== "transaction";
+    const isObserved = owner.observed !== null && !this.readonly && explain === 0 && kind !== "transaction";
     this.#watched = kind === "vacuum" || kind === "attach" || isObserved;
   }
 
@@ -208,11 +212,28 @@ export class Statement implements SqlStatement {
     }
     if ((this.#numbers & ~this.#bound) !== 0) this.#unbind(this.#numbers & ~this.#bound);
     if (this.#watched) this.#owner.beforeStep(this);
+    // SQLite never checks the schema for an EXPLAIN, and would print tables that it has freed since.
+    if (this.explain !== 0 && this.info.schemaGeneration !== this.#owner.schema.generation) return schemaChanged;
+    if (this.info.changesSchema) this.#owner.schema.beforeChange();
     if (this.#instead !== null) {
       const error = this.#instead.run();
       if (this.#watched) this.#owner.afterStep(this, true);
       return error ?? "done";
     }
+    const code = this.#stepInSqlite();
+    // The error must be fetched before any other SQL runs.
+    const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
+    if (typeof result === "object" || this.kind === "transaction") this.#owner.afterUndo(this);
+    if (this.#watched) {
+      this.#isUnfinished = code === ResultCode.row;
+      this.#owner.afterStep(this, !this.#isUnfinished);
+    }
+    this.#heap.rethrow();
+    this.tape?.stepped(this, result);
+    return result === "done" && this.info.mayAnalyze ? (this.#owner.analyses.publish() ?? result) : result;
+  }
+
+  #stepInSqlite(): number {
     const outer = this.#heap.running;
     this.#heap.running = this.#owner;
     let code: number;
@@ -225,15 +246,7 @@ export class Statement implements SqlStatement {
       code = this.#heap.unwound(error, this.#owner, outer);
     }
     this.#heap.running = outer;
-    const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
-    if (this.#watched) {
-      this.#isUnfinished = code === ResultCode.row;
-      // The error was fetched above, because an observer may run other SQL here.
-      this.#owner.afterStep(this, !this.#isUnfinished);
-    }
-    this.#heap.rethrow();
-    this.tape?.stepped(this, result);
-    return result === "done" && this.info.mayAnalyze ? (this.#owner.analyses.publish() ?? result) : result;
+    return code;
   }
 
   reset(): void {

@@ -47,19 +47,19 @@ export function memoryUse(instance: InstanceState, database: number): MemoryUse 
 /** The last measurement of the memory that a connection's schema and prepared statements take. */
 export class SchemaMemory {
   #bytes = 0;
-  #schemaChanges = -1;
+  #schemaGeneration = -1;
   #addedCount = 0;
 
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Measures again if the connection's counts of schema changes and cached statements call for it. Returns whether it did. */
-  update(use: MemoryUse, schemaChanges: number, addedCount: number): boolean {
+  /** Measures again if the connection's schema or its count of cached statements calls for it. Returns whether it did. */
+  update(use: MemoryUse, schemaGeneration: number, addedCount: number): boolean {
     const hasGrown = addedCount - this.#addedCount >= unmeasuredStatementsMax;
-    if (!hasGrown && schemaChanges === this.#schemaChanges) return false;
+    if (!hasGrown && schemaGeneration === this.#schemaGeneration) return false;
     this.measure(use);
-    this.#schemaChanges = schemaChanges;
+    this.#schemaGeneration = schemaGeneration;
     this.#addedCount = addedCount;
     return true;
   }

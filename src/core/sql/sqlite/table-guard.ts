@@ -32,11 +32,11 @@ import type { SqlError, SqlStatement } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
 import { ownerFinder } from "./inner-tables.ts";
 import type { NativeConnection } from "./instance-state.ts";
+import type { ParsedSchema } from "./parsed-schema.ts";
 import { textRows } from "./text-rows.ts";
 
 interface Owner extends NativeConnection {
-  /** Brings the parsed schema up to date, and returns a number that changes whenever statements may compile differently. */
-  schemaGeneration(): Outcome<number, SqlError>;
+  readonly schema: ParsedSchema;
 }
 
 interface Guarded {
@@ -173,13 +173,15 @@ export class TableGuard {
 
   #currentSchema(): Outcome<KnownSchema, SqlError> {
     const owner = this.#owner;
-    const generation = owner.schemaGeneration();
-    if (!generation.ok) return generation;
-    if (this.#schema?.generation === generation.value) return done(this.#schema);
+    // A session may have moved to a newer snapshot since the statement was prepared.
+    owner.schema.verify();
+    if (this.#schema?.generation === owner.schema.generation) return done(this.#schema);
+    const loaded = owner.schema.load();
+    if (!loaded.ok) return loaded;
     // If this could be interrupted, every request with a short time limit would begin it again.
     const relations = owner.uninterrupted(() => readRelations(owner));
     if (!relations.ok) return relations;
-    this.#schema = { generation: generation.value, relations: relations.value, approvals: new WeakMap() };
+    this.#schema = { generation: owner.schema.generation, relations: relations.value, approvals: new WeakMap() };
     return done(this.#schema);
   }
 

@@ -1,5 +1,5 @@
 import { assert, present } from "../../base/mod.ts";
-import { OpenFlag, ResultCode } from "./codes.ts";
+import { commitPhaseTwo, OpenFlag, ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { SqlitePorts } from "./instance-state.ts";
 import type { VfsFile } from "./page-file.ts";
@@ -135,7 +135,10 @@ export class Vfs {
       method("i(pi)", ResultCode.ioErrorLock, (pointer: number, level: number) => file(pointer).lock?.(level)),
       method("i(pi)", ResultCode.ioErrorUnlock, (pointer: number, level: number) => file(pointer).unlock?.(level)),
       method("i(pp)", ResultCode.ioErrorLock, (_: number, held: number) => heap.setWord(held, 0)), // check reserved lock
-      heap.install("i(pip)", () => ResultCode.notFound), // file control
+      method("i(pip)", ResultCode.error, (pointer: number, fileControl: number) => {
+        if (fileControl === commitPhaseTwo) file(pointer).onCommit?.();
+        return ResultCode.notFound;
+      }),
       heap.install("i(p)", () => sectorBytes),
       heap.install("i(p)", () => characteristics),
     ];

@@ -11,6 +11,7 @@ const readAheadBytes = 256 * 1024;
  * once.
  */
 export class ImagePages implements SnapshotStore {
+  readonly view = 0;
   readonly stamp = 1;
   readonly pageSize: number;
   readonly pageCount: number;

@@ -23,6 +23,8 @@ export class DatabasePages implements TransactionStore {
   readonly isNested = true;
   pageCount: number;
   stamp = 0;
+  /** Never changes, because `NamedConnection` compares the schema's bytes at each `show`. */
+  readonly view = 0;
   /** Numbers of the pages that were changed since the last `show`. */
   readonly written = new Set<number>();
   /** Copies of pages that were read since the last `show`, so that SQLite need not look them up again. */

@@ -1,3 +1,4 @@
+import { assert } from "../../base/mod.ts";
 import { isDiskFull } from "../../ports/mod.ts";
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import type { DatabaseShape } from "../pages/mod.ts";
@@ -13,6 +14,7 @@ export abstract class OverlaidPages implements WritablePageStore {
   /** How many of those pages the transaction has never truncated away. A truncated page that is added again is blank. */
   #pagesKept = 0;
   #isTouched = false;
+  #hasCommit = false;
 
   constructor(pending: PendingPages) {
     this.pending = pending;
@@ -78,6 +80,27 @@ export abstract class OverlaidPages implements WritablePageStore {
     this.#pageCount = pageCount;
   }
 
+  /** True while the pages include a commit that a session has yet to hand to the engine. */
+  get hasCommit(): boolean {
+    return this.#hasCommit;
+  }
+
+  /** Called by a session's connection. */
+  onCommit(): void {
+    this.#hasCommit ||= this.#isTouched;
+  }
+
+  /** Returns whether SQLite has committed pages since the last call. The caller must hand them over, or fail the client's request. */
+  takeCommit(): boolean {
+    const { hasCommit } = this;
+    this.#hasCommit = false;
+    return hasCommit;
+  }
+
+  protected assertTaken(): void {
+    assert(!this.#hasCommit, "committed pages are taken before they are discarded");
+  }
+
   /** Writes blank pages where the database grew without a write, because an entry must contain every page that it adds. */
   fillGaps(): void {
     for (let pgno = this.#pagesKept + 1; pgno <= this.#pageCount; pgno++) {
@@ -87,6 +110,7 @@ export abstract class OverlaidPages implements WritablePageStore {
 
   /** Starts a transaction on a database of this shape, discarding the previous one's pages. */
   protected begin({ pageSize, pageCount }: Pick<DatabaseShape, "pageSize" | "pageCount">): void {
+    this.assertTaken();
     this.#pageSize = pageSize;
     this.#pageCount = pageCount;
     this.#pagesBefore = pageCount;

@@ -54,6 +54,10 @@ export class SnapshotPages implements SnapshotStore {
     return this.#pin?.at ?? null;
   }
 
+  get view(): LogIndex {
+    return this.#pin?.at ?? this.#target;
+  }
+
   get pageSize(): number {
     return this.#shape.pageSize;
   }

@@ -32,8 +32,6 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   #hasNewSchema = false;
   /** Index of the last pin. */
   #since: LogIndex;
-  /** True once `takeChanges` has returned the changes since the last pin. */
-  #isTaken = false;
 
   /** `rows` records the changed rows if it is on. */
   constructor(versions: PageVersions, at: LogIndex, pending: PendingPages, rows: PendingRows) {
@@ -52,8 +50,13 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
 
   /** Sets the index of the next pin, which can't fail in the default database. */
   target(at: LogIndex): null {
+    this.assertTaken();
     this.#snapshot.target(at);
     return null;
+  }
+
+  get view(): LogIndex {
+    return this.#snapshot.view;
   }
 
   /** Whether a load may have replaced the database between the last pin and `at`. */
@@ -70,14 +73,15 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return 32 * this.#read.size + this.writtenListBytes;
   }
 
-  /** Starts a transaction, discarding what the previous one has written. */
+  /** Starts a transaction, discarding what the previous one has rolled back or handed over. */
   pin(): void {
     this.#snapshot.pin();
     this.stamp = (this.stamp + stampStep) >>> 0;
+    // Our own SQL runs between a commit and `takeChanges`, for example to record a new table, and must see that commit.
+    if (this.hasCommit) return;
     this.#since = this.#snapshot.pinned ?? this.#since;
     this.begin(this.#snapshot);
     this.#rows.clear();
-    this.#isTaken = false;
   }
 
   release(): void {
@@ -139,8 +143,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
 
   /** Returns the changes that SQLite has committed since the last call. Null: there are none. */
   takeChanges(): TransactionChanges | null {
-    if (!this.isTouched || this.#isTaken) return null;
-    this.#isTaken = true;
+    if (!this.takeCommit()) return null;
     const { pgnos, pages, file } = this.pending.layout();
     if (this.#isFirstPageSame()) pgnos[pgnos.indexOf(1)] = 0;
     const { pageCount } = this;
@@ -163,6 +166,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   }
 
   close(): void {
+    this.takeCommit();
     this.pending.close();
     this.#rows.close();
   }

@@ -33,6 +33,10 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.firstPage;
   }
 
+  get view(): number {
+    return this.stamp;
+  }
+
   get listBytes(): number {
     return 24 * this.#read.length + this.writtenListBytes;
   }
@@ -105,6 +109,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
   }
 
   close(): void {
+    this.takeCommit();
     this.pending.close();
   }
 }

@@ -105,6 +105,10 @@ export class NamedSession {
     return this.attached.every((name) => this.#locked.includes(name));
   }
 
+  get hasCommit(): boolean {
+    return this.main.hasCommit || this.#attached.some(({ hasCommit }) => hasCommit);
+  }
+
   /** Restarts on the snapshot `at`, unless a transaction has already read. Returns an error if the session can't continue. */
   target(at: LogIndex): Failure | null {
     const all = this.#all();
@@ -128,7 +132,7 @@ export class NamedSession {
   /** Returns what SQLite has committed, or null if nothing changed. Call `target` next. */
   takeChanges(): PageChanges | null {
     const all = this.#all();
-    if (!all.some(({ isTouched }) => isTouched)) return null;
+    if (!all.map((pages) => pages.takeCommit()).includes(true)) return null;
     const databases = all.map((pages) => pages.changes());
     if (databases.every(({ pgnos }) => pgnos.every((pgno) => pgno === 0))) return null;
     return { type: "transaction", databases, rows: this.#parts.rows.handOver() };

@@ -85,6 +85,10 @@ export class MemorySnapshots implements SnapshotStore {
     return this.#stamp;
   }
 
+  get view(): number {
+    return this.#pages === null ? this.#source.published.version : this.#stamp;
+  }
+
   pin(): void {
     if (this.#pages !== null) throw new Error("pinned twice");
     const { pages, version } = this.#source.published;
@@ -115,6 +119,7 @@ export class MemoryTransaction extends MemorySnapshots implements TransactionSto
   readonly #target: MemoryStore;
   #written = new Map<number, Uint8Array>();
   #count = 0;
+  hasCommit = false;
 
   constructor(source: MemoryStore) {
     super(source);
@@ -131,6 +136,7 @@ export class MemoryTransaction extends MemorySnapshots implements TransactionSto
 
   override pin(): void {
     super.pin();
+    if (this.hasCommit) return;
     this.#written = new Map();
     this.#count = super.pageCount;
   }
@@ -151,8 +157,13 @@ export class MemoryTransaction extends MemorySnapshots implements TransactionSto
     this.#count = pageCount;
   }
 
+  onCommit(): void {
+    this.hasCommit = this.#written.size > 0;
+  }
+
   /** Returns null if nothing was written. */
   takeChanges(): Uint8Array<ArrayBuffer> | null {
+    this.hasCommit = false;
     return this.#written.size === 0 ? null : new Uint8Array(1);
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { MemorySnapshots } from "./memory-store.ts";
-import { database, refusal, rows, startSqlite } from "./sqlite-fixture.ts";
+import { database, prepare, refusal, rows, startSqlite } from "./sqlite-fixture.ts";
 
 const sqlite = await startSqlite();
 
@@ -38,4 +38,30 @@ test.each([
     connection.resetState();
     connection.close();
   }
+});
+
+test("a cached statement is reused until the schema changes, even if the change is rolled back", () => {
+  const { writer } = database(sqlite, "CREATE TABLE t(a); CREATE VIEW v AS SELECT 1");
+  const cached = () => {
+    const statement = prepare(writer, "SELECT * FROM v");
+    statement.release();
+    return statement;
+  };
+  const first = cached();
+  rows(writer, "INSERT INTO t VALUES(1); CREATE TABLE IF NOT EXISTS t(a)");
+  expect(cached()).toBe(first);
+  rows(writer, "BEGIN; DROP VIEW v; CREATE VIEW v AS SELECT 2");
+  expect(rows(writer, "SELECT * FROM v")).toEqual([[2]]);
+  rows(writer, "ROLLBACK");
+  expect(rows(writer, "SELECT * FROM v")).toEqual([[1]]);
+  writer.close();
+});
+
+test("an EXPLAIN fails instead of reading freed memory if the schema is discarded before its next step", () => {
+  const { writer } = database(sqlite, "CREATE TABLE t(a)");
+  const statement = prepare(writer, "EXPLAIN INSERT INTO t VALUES(1)");
+  expect(statement.step()).toBe("row");
+  writer.forgetSchema();
+  expect(statement.step()).toMatchObject({ message: "database schema has changed" });
+  writer.close();
 });

@@ -11,6 +11,7 @@ const instance = await sqlite();
 
 /** The engine's current pages as the finders see them. SQL reads the engine itself, so it is neither counted nor damaged. */
 class Snapshot implements SnapshotStore {
+  readonly view = 0;
   readonly #engine: GroupEngine;
   readonly pageSize: number;
   stamp = 0;

@@ -43,6 +43,7 @@ export class ScheduledTransaction {
       this.#written.set(pgno, randomPage(rng, pageSize));
     }
     for (const [pgno, written] of this.#written) pages.writePage(pgno, written);
+    pages.onCommit();
     this.#changes = present(pages.takeChanges(), "a page has changed");
     pages.release();
   }

@@ -18,6 +18,7 @@ test("a transaction that extends the database with blank pages needs no disk spa
   for (const pgno of [1, 2]) pages.writePage(pgno, new Uint8Array(pageSize));
   pages.truncate(4);
   files.roomBytes = 0;
+  pages.onCommit();
   const { pageCount, pgnos } = present(pages.takeChanges(), "a page has changed");
   expect({ pageCount, pgnos }).toEqual({ pageCount: 4, pgnos: Uint32Array.of(1, 2) });
   pages.close();
@@ -46,6 +47,7 @@ test("a transaction whose snapshot is no longer pinned fails to commit once a ch
   pages.pin();
   pages.readPage(2, new Uint8Array(pageSize));
   pages.writePage(2, new Uint8Array(pageSize).fill(2));
+  pages.onCommit();
   const changes = present(pages.takeChanges(), "a page has changed");
   pages.close();
   // Another transaction changes the schema. The thread that had the snapshot has ended.
@@ -66,6 +68,7 @@ test("a transaction can commit to a newly loaded database with a smaller page si
   const pages = new TransactionPages(versions, versions.index.newest, pending, new PendingRows(files, "rows", 0));
   pages.pin();
   pages.writePage(2, new Uint8Array(512).fill(3));
+  pages.onCommit();
   const changes = present(pages.takeChanges(), "a page has changed");
   pages.close();
   // Another transaction adds a page, so page 1 has another size of the database.
@@ -77,4 +80,25 @@ test("a transaction can commit to a newly loaded database with a smaller page si
   mustDo(storage.appendPending(firstTerm));
   expect(storage.takeTransaction(changes)).toBe(null);
   storage.close();
+});
+
+test("a session's committed pages survive further pins, and can't be left behind untaken", () => {
+  const files = new FaultyFiles();
+  const { versions } = mustOpen(openStorage(files, 65_536));
+  const { newest } = versions.index;
+  const pages = new TransactionPages(
+    versions,
+    newest,
+    new PendingPages(files, "pages", pageSize, pageSize),
+    new PendingRows(files, "rows", 0),
+  );
+  pages.pin();
+  pages.writePage(1, new Uint8Array(pageSize));
+  pages.onCommit();
+  pages.release();
+  pages.pin();
+  expect(() => pages.target(newest)).toThrow("committed pages are taken before they are discarded");
+  expect(pages.takeChanges()?.pgnos).toEqual(Uint32Array.of(1));
+  expect(pages.target(newest)).toBeNull();
+  pages.close();
 });

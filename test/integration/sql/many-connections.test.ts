@@ -1,0 +1,125 @@
+/** Short histories in which a node's connections once disagreed. `test/simulation/sql` searches for more. */
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { postOf, workspace } from "../../support/node-fixture.ts";
+import { open } from "../../support/this-runtime.ts";
+
+type Result = { error?: { message: string }; response: { result: { rows: { value?: string }[][] } } };
+
+async function start(name: string | null) {
+  const root = await open({ dir: join(workspace(), "data"), txIdleMax: "5m" });
+  onTestFinished(() => root.close());
+  const db = name === null ? root : await root.databases.create(name);
+  /** Returns a libSQL stream. It sends a request for each statement, throws at the first error, and returns the last one's values. */
+  const newStream = () => {
+    let baton: unknown = null;
+    return async (...sqls: string[]) => {
+      let values: unknown[] = [];
+      for (const sql of sqls) {
+        const body = JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] });
+        const response = await root.fetch(`${name === null ? "" : `/dev/${name}`}/v3/pipeline`, {
+          method: "POST",
+          body,
+        });
+        if (!response.ok) throw new Error(await response.text());
+        const answer = (await response.json()) as { baton: unknown; results: [Result] };
+        baton = answer.baton;
+        const [result] = answer.results;
+        if (result.error) throw new Error(result.error.message);
+        values = result.response.result.rows.flat().map(({ value }) => value);
+      }
+      return values;
+    };
+  };
+  return { db, newStream };
+}
+
+const temporary = "CREATE TEMP TABLE staging(id)";
+const people = "CREATE TABLE person(fax, name, email); CREATE INDEX by_email ON person(email)";
+const insertAda = "INSERT INTO person(name, email) VALUES('Ada', 'ada@example.com')";
+const ada = { fax: null, name: "Ada", email: "ada@example.com" };
+
+describe.each([null, "acme"])("in the database %s", (name) => {
+  test("a failed DROP COLUMN doesn't move the values of a later insert", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec(`${people}; CREATE VIEW faxes AS SELECT fax FROM person`);
+    const execute = async (sql: string) => (await db.fetch("/db/execute", postOf([sql]))).text();
+    expect(await execute("ALTER TABLE person DROP COLUMN fax")).toContain("error in view faxes");
+    await newStream()("BEGIN IMMEDIATE", "DROP VIEW faxes", "COMMIT");
+    await execute(insertAda);
+    expect(await db.query("SELECT * FROM person, pragma_integrity_check")).toEqual([{ ...ada, integrity_check: "ok" }]);
+  });
+
+  test("a schema change whose commit conflicts doesn't move the values of a later insert", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await db.exec(people);
+    await stream(temporary, "BEGIN CONCURRENT", "ALTER TABLE person DROP COLUMN fax");
+    await db.exec("CREATE TABLE other(id)");
+    await expect(stream("COMMIT")).rejects.toThrow("database is locked");
+    await stream(insertAda);
+    expect(await db.query("SELECT * FROM person")).toEqual([ada]);
+  });
+
+  test("a stream with a temporary table stores its schema changes while changes are recorded", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec(`${people}; ${insertAda}`);
+    const changes = db.changes()[Symbol.asyncIterator]();
+    await changes.next();
+    await newStream()(temporary, "CREATE TABLE archive AS SELECT * FROM person", "PRAGMA user_version = 7");
+    expect(await db.query("SELECT * FROM archive, pragma_user_version")).toEqual([{ ...ada, user_version: 7 }]);
+    expect((await changes.next()).value).toMatchObject({ events: [{ op: "SCHEMA" }, { after: ada }] });
+  });
+
+  test.each(["ANALYZE", "PRAGMA optimize = 0x10002", "SELECT * FROM pragma_optimize(0x10002)"])(
+    "a stream with a temporary table stores the statistics of %s",
+    async (sql) => {
+      const { db, newStream } = await start(name);
+      await db.exec(`${people}; ${insertAda}`);
+      await newStream()("CREATE TEMP VIEW one AS SELECT 1", sql, "SELECT * FROM one");
+      expect(await db.query("SELECT idx FROM sqlite_stat1")).toEqual([{ idx: "by_email" }]);
+    },
+  );
+
+  test("a stream goes on after a failed ALTER COLUMN, and after it has set auto_vacuum", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await stream("PRAGMA auto_vacuum = FULL", "VACUUM", "PRAGMA auto_vacuum = INCREMENTAL");
+    await db.exec(`${people}; ${insertAda}; PRAGMA auto_vacuum = FULL`);
+    await stream("BEGIN", temporary, "COMMIT");
+    await expect(stream("ALTER TABLE person ALTER COLUMN fax TO fax NOT NULL")).rejects.toThrow("can't be altered");
+    expect(await stream(insertAda, "SELECT count(*) FROM person")).toEqual(["2"]);
+  });
+
+  test("a view of constants has its new rows once it is replaced, and none once it is dropped", async () => {
+    const { db, newStream } = await start(name);
+    const resting = newStream();
+    await resting(temporary);
+    const readers = [resting, newStream()];
+    for (const percent of ["19", "21"]) {
+      await db.exec(
+        `DROP VIEW IF EXISTS tax; CREATE VIEW tax AS WITH rates AS (VALUES(${percent})) SELECT * FROM rates`,
+      );
+      for (const read of readers) expect(await read("SELECT * FROM tax")).toEqual([percent]);
+    }
+    await db.exec("DROP VIEW tax");
+    for (const read of readers) await expect(read("SELECT * FROM tax")).rejects.toThrow("no such table: tax");
+  });
+
+  test("a failed write to an R-Tree leaves no snapshot behind for later transactions", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec("CREATE VIRTUAL TABLE box USING rtree(id, low, high)");
+    const failing = newStream()("BEGIN", "INSERT OR ROLLBACK INTO box VALUES(1, 1, 2), (2, 7, 6)");
+    await expect(failing).rejects.toThrow("rtree constraint failed");
+    await db.execute("INSERT INTO box VALUES(3, 1, 2)");
+    expect(await newStream()("BEGIN", "SELECT id FROM box")).toEqual(["3"]);
+  });
+
+  test("a parallel transaction reports the errors of an insert's rows in their order", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec("CREATE TABLE item(id INTEGER PRIMARY KEY); INSERT INTO item VALUES(1)");
+    const stream = newStream();
+    await expect(stream("BEGIN PARALLEL", "INSERT INTO item VALUES(1), ('x') RETURNING id")).rejects.toThrow("UNIQUE");
+    await expect(stream("INSERT INTO item VALUES(2), ('x') RETURNING id")).rejects.toThrow("datatype mismatch");
+  });
+});
