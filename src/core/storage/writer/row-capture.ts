@@ -132,7 +132,8 @@ export class RowCapture implements WriteObserver {
   }
 
   afterStatement(connection: SqlConnection, statement: WritingStatement): void {
-    if (statement.countsChanges) return;
+    // If the statement has caused a rollback, a new version is not its doing.
+    if (statement.countsChanges || !this.#isCatalogValid) return;
     for (const schema of [this.#main, ...this.#attached.values()])
       if (schema.catalog.hasNewVersion(connection)) this.#addSchemaChange(connection, schema, statement);
   }
