@@ -237,14 +237,16 @@ const isTimestamp = (value: string, nowMs: number): boolean =>
   /^\d{4}-\d\d-\d\d[ T]\d\d:[\d:.+ -]*(?:Z|UTC)?$/.test(value) ||
   [1, 1e3].some((ms) => Math.abs(Number(value) * ms - nowMs) < 864e5);
 
-function runAgain(statement: SqlStatement, { bindings, steps }: RecordedStatement): void {
+function runAgain(statement: SqlStatement, { bindings, steps, hash }: RecordedStatement): void {
   for (const [index, type, value] of bindings) {
     if (value instanceof Uint8Array) statement[type === StorageClass.text ? "bindText" : "bindBlob"](index, value);
     else if (type === StorageClass.null) statement.bindNull(index);
     else if (type === StorageClass.real) statement.bindReal(index, Number(value));
     else statement.bindInteger(index, BigInt(value));
   }
-  for (let step = 0; step < steps && statement.step() === "row"; step++);
+  // A write that could not be prepared may be cached here from a request with other settings, and then fails at its first step.
+  const count = steps === 0 && hash !== 0n && statement.countsChanges ? 1 : steps;
+  for (let step = 0; step < count && statement.step() === "row"; step++);
   // The next run of the cached statement must not be charged for the replay.
   statement.takeWork();
   statement.release();
