@@ -62,8 +62,14 @@ export const lostStream = (baton: string): string =>
     : protocolTexts.rolledBack + protocolTexts.leaderChanged;
 
 /** Whether a connection has temporary tables, views or triggers. */
-export const hasTemporaryObjects = (connection: SqlConnection): boolean =>
-  connection.firstColumn("SELECT 1 FROM sqlite_temp_schema LIMIT 1").length > 0;
+export function hasTemporaryObjects(connection: SqlConnection): boolean {
+  const { settings, inTransaction } = connection;
+  const deferral = inTransaction ? undefined : settings.changed().defer_foreign_keys;
+  const rows = connection.firstColumn("SELECT 1 FROM sqlite_temp_schema LIMIT 1");
+  // SQLite turns this off after any transaction, even that of our query, but the client has set it for its own next one.
+  if (deferral !== undefined) settings.change({ defer_foreign_keys: deferral });
+  return rows.length > 0;
+}
 
 /** Decodes a stream's state from its baton, or returns an error for an invalid baton. */
 export function decodeBaton(baton: string): Outcome<HranaStream> {
