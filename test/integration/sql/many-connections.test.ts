@@ -61,6 +61,21 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     expect(await db.query("SELECT * FROM person")).toEqual([ada]);
   });
 
+  test("a transaction that conflicts also undoes its changes of temporary tables, so that its retry loses no rows", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await db.exec(people);
+    const changes = db.changes()[Symbol.asyncIterator]();
+    await changes.next();
+    const move = ["BEGIN CONCURRENT", "INSERT INTO person(name) SELECT id FROM staging", "DELETE FROM staging"];
+    await stream(temporary, "INSERT INTO staging VALUES('Bob')", ...move);
+    await db.execute(insertAda);
+    await expect(stream("COMMIT")).rejects.toThrow("database is locked");
+    expect(await stream(...move, "COMMIT", "SELECT name FROM person ORDER BY name")).toEqual(["Ada", "Bob"]);
+    for (const name of ["Ada", "Bob"])
+      expect((await changes.next()).value).toMatchObject({ events: [{ after: { name } }] });
+  });
+
   test("a stream with a temporary table stores its schema changes while changes are recorded", async () => {
     const { db, newStream } = await start(name);
     await db.exec(`${people}; ${insertAda}`);
@@ -113,6 +128,36 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     await expect(failing).rejects.toThrow("rtree constraint failed");
     await db.execute("INSERT INTO box VALUES(3, 1, 2)");
     expect(await newStream()("BEGIN", "SELECT id FROM box")).toEqual(["3"]);
+  });
+
+  test("a parallel transaction commits after a write that can't be prepared, although the writer has cached it", async () => {
+    const { db, newStream } = await start(name);
+    const orphan = "INSERT INTO child VALUES(1)";
+    await db.exec(`${people}; CREATE TABLE child(parent REFERENCES missing)`);
+    await db.fetch("/db/execute?db_timeout=1m", postOf([orphan]));
+    const stream = newStream();
+    await expect(stream("BEGIN PARALLEL", orphan)).rejects.toThrow("no such table: main.missing");
+    expect(await stream(insertAda, "COMMIT", "SELECT name FROM person")).toEqual(["Ada"]);
+  });
+
+  test("a stream with a temporary table keeps defer_foreign_keys for its next transaction", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec("CREATE TABLE node(id INTEGER PRIMARY KEY, next REFERENCES node)");
+    const cycle = ["BEGIN", "INSERT INTO node VALUES(1, 2)", "INSERT INTO node VALUES(2, 1)", "COMMIT"];
+    expect(await newStream()(temporary, "PRAGMA defer_foreign_keys = ON", ...cycle, "SELECT id FROM node")).toEqual([
+      "1",
+      "2",
+    ]);
+  });
+
+  test("a change stream doesn't report a schema change whose failure has rolled back an earlier one", async () => {
+    const { db } = await start(name);
+    await db.exec(people);
+    const changes = db.changes()[Symbol.asyncIterator]();
+    await changes.next();
+    const endless = "CREATE TABLE n AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT max(i) FROM n";
+    await db.fetch("/db/execute?db_timeout=1s", postOf([insertAda, "BEGIN", "DROP INDEX by_email", endless]));
+    expect((await changes.next()).value).toMatchObject({ events: [{ after: ada }] });
   });
 
   test("a parallel transaction reports the errors of an insert's rows in their order", async () => {

@@ -262,6 +262,11 @@ export class HranaScript implements ResultSink {
   /** Begins or ends a transaction. */
   *#change(verb: TransactionVerb): Steps<StatementError | null> {
     const scope = this.#scope;
+    const conflict = verb.type === "commit" && scope.needsLockToCommit() ? yield "lock" : null;
+    if (conflict !== null) {
+      scope.rollback();
+      return conflict;
+    }
     const mode = verb.type === "begin" ? verb.mode : "deferred";
     const error = (scope.needsLockToBegin(mode) ? yield "lock" : null) ?? scope.change(verb.type, mode);
     return error ?? (scope.needsCommit() ? yield "commit" : null);

@@ -146,6 +146,10 @@ export class HranaSession<Pages> {
     return 2 * length + this.#scope.recordBytes;
   }
 
+  get hasOptimisticWrites(): boolean {
+    return this.#scope.hasOptimisticWrites;
+  }
+
   get isInTransaction(): boolean {
     return !this.#scope.isAutocommit;
   }

@@ -198,6 +198,10 @@ export class Scope {
     return false;
   }
 
+  needsLockToCommit(): boolean {
+    return false;
+  }
+
   needsCommit(): boolean {
     return false;
   }

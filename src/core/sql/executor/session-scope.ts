@@ -114,6 +114,8 @@ export class SessionScope extends Scope {
   #opening: Uint8Array[] | null = [];
   /** True if the stream had temporary objects when the transaction began, which a rollback would have to keep. */
   #hadTemporaryObjects = false;
+  /** True once the latest optimistic transaction has written to more than temporary objects. */
+  #hasOptimisticWrites = false;
 
   constructor(context: RunContext, settings: SessionSettings) {
     super(context, "session", true);
@@ -126,6 +128,11 @@ export class SessionScope extends Scope {
     const isLost = this.#tape?.isReplayable === false || this.#tookMs > msMax || this.isAutocommit;
     if (this.#record !== null && (isLost || this.#hasTemporaryObjects)) this.#record = this.#tape = null;
     return this.#record;
+  }
+
+  /** Whether the open transaction has written to the database without taking the lock. */
+  get hasOptimisticWrites(): boolean {
+    return this.#hasOptimisticWrites && isOptimistic(this.mode) && !this.isAutocommit;
   }
 
   get recordBytes(): number {
@@ -141,7 +148,9 @@ export class SessionScope extends Scope {
     if (this.change("begin", record.mode) !== null) return false;
     this.#record &&= record;
     this.#chooseRowIds();
-    return replay(this.context, record, "same") === null;
+    const isSame = replay(this.context, record, "same") === null;
+    this.#hasOptimisticWrites = this.connection.totalChanges !== record.counters.totalChanges;
+    return isSame;
   }
 
   #chooseRowIds(): void {
@@ -246,6 +255,7 @@ export class SessionScope extends Scope {
     this.#record = isWanted && isLikeWriter ? { ...start, statements: [] } : null;
     this.#tape = null;
     this.#tookMs = 0;
+    this.#hasOptimisticWrites = false;
     this.#opening = [beginSql];
     this.#hadTemporaryObjects = this.#hasTemporaryObjects;
     return super.change("begin", mode);
@@ -254,6 +264,7 @@ export class SessionScope extends Scope {
   override admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
     this.#mayCommit = !statement.readonly || !this.isAutocommit;
     if (this.isAutocommit) this.#opening = [];
+    this.#hasOptimisticWrites ||= isOptimistic(this.mode) && isWrite(statement) && this.#writesDatabase(sql);
     if (statement.kind === "transaction" && this.isAutocommit) this.#hadTemporaryObjects = this.#hasTemporaryObjects;
     if (isWrite(statement)) this.#opening = null;
     else if (!isPlainRead(statement) && this.#opening !== null) {
@@ -278,7 +289,22 @@ export class SessionScope extends Scope {
   override needsLock(statement: SqlStatement, sql: Uint8Array): boolean {
     if (!isWrite(statement) || (this.#hasLock && this.#settings.hasAllLocks?.() !== false) || isOptimistic(this.mode))
       return false;
+    return this.#writesDatabase(sql);
+  }
+
+  #writesDatabase(sql: Uint8Array): boolean {
     return !this.isAltered || !writesOnlyTemporary(this.connection, sql);
+  }
+
+  /**
+   * SQLite's COMMIT makes changes of temporary tables final, even if the engine then finds a conflict. Taking the lock reveals the
+   * conflict while the transaction can still be rolled back as a whole.
+   */
+  override needsLockToCommit(): boolean {
+    const { connection } = this;
+    if (!this.isAltered || !this.hasOptimisticWrites || this.#hasLock) return false;
+    const outlivesTransaction = this.#hadTemporaryObjects || this.#hasTemporaryObjects;
+    return outlivesTransaction && connection.writesTemporary && !connection.hasDeferredViolations;
   }
 
   override needsLockToBegin(mode: TransactionMode): boolean {

@@ -318,6 +318,8 @@ export interface SqlConnection {
   resetState(): boolean;
   /** Runs `work`, whose statements are prepared anew for the current schema. A cached one learns of new columns only when it runs. */
   describing<T>(work: () => T): T;
+  /** True if the open transaction has written to the `temp` database. */
+  readonly writesTemporary: boolean;
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
   /** For a named database: false if the parsed schema has only the stored statistics, and no content that a virtual table has read. */

@@ -125,3 +125,7 @@ export const namingRandomRowId = (message: string): string =>
 
 /** `SQLITE_FCNTL_COMMIT_PHASETWO`. */
 export const commitPhaseTwo = 22;
+/** `SQLITE_TXN_WRITE`. */
+export const writeTransaction = 2;
+/** The place of `temp` among a connection's databases. */
+export const tempIndex = 1;

@@ -32,7 +32,7 @@ import {
 } from "./api.ts";
 import { Attachments } from "./attachments.ts";
 import { Authorizer, type Role } from "./authorizer.ts";
-import { LimitId, outOfMemory, preparePersistent, ResultCode } from "./codes.ts";
+import { LimitId, outOfMemory, preparePersistent, ResultCode, tempIndex, writeTransaction } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
 import type { Heap } from "./heap.ts";
 import { InnerTableGuard, refreshSearchIndexes } from "./inner-tables.ts";
@@ -433,6 +433,13 @@ export class Connection implements NativeConnection {
 
   get inTransaction(): boolean {
     return !this.isAborted && this.heap.exports.sqlite3_get_autocommit(this.database) === 0;
+  }
+
+  get writesTemporary(): boolean {
+    const { exports } = this.heap;
+    return (
+      exports.sqlite3_txn_state(this.database, exports.sqlite3_db_name(this.database, tempIndex)) === writeTransaction
+    );
   }
 
   counters(): ChangeCounters {

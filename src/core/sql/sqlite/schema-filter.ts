@@ -7,7 +7,7 @@
  */
 
 import { eachToken, foldCase, nameOf, type Token, tokenAt, wordFinder } from "../words/mod.ts";
-import { Action } from "./codes.ts";
+import { Action, tempIndex } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ListingOwner } from "./listing-modules.ts";
 import { isHiddenTable, mayBeHidden, mayBeReserved } from "./own-tables.ts";
@@ -19,7 +19,6 @@ interface Owner extends NativeConnection {
 
 /** Offsets in SQLite's private structure `HashElem`. The tests fail if a new SQLite moves them. */
 const at = { data: 8, key: 12 } as const;
-const tempIndex = 1;
 const joinsByName = wordFinder(["using", "natural"]);
 
 /** One for each connection. The authorizer tells it which schema tables a statement reads. */

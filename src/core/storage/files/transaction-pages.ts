@@ -105,7 +105,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   }
 
   /**
-   * Moves a transaction that has not written yet to a newer snapshot. Returns false if a page that it has read has
+   * Moves a transaction to a newer snapshot. Returns false if a page that it has read has
    * changed, because SQLite still has the old version in its cache.
    */
   advance(to: LogIndex): boolean {
