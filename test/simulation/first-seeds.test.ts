@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { buildSimulator } from "./mutants/build-simulator.ts";
 import type { SeedResult } from "./seed-runner.ts";
 import { runInProcess } from "./sim-process.ts";
+import { compareSeeds } from "./sql/seeds.ts";
 
 test("simulated clusters of three nodes violate no property under the faults of two seeds", async () => {
   const violations: SeedResult["violation"][] = [];
@@ -13,4 +14,10 @@ test("simulated clusters of three nodes violate no property under the faults of 
     return "go on";
   });
   expect(violations, "npm run sim -- --seeds 2 --voters 3 --replicas 0").toEqual([null, null]);
+});
+
+test("the generated SQL of three seeds gets the answers of plain SQLite", { timeout: 300_000 }, async () => {
+  const { failures, statementCount } = await compareSeeds({ first: 1, count: 3, checksDeterminism: false });
+  expect(failures).toEqual([]);
+  expect(statementCount).toBeGreaterThan(3000);
 });

@@ -6,6 +6,7 @@ import { mutants } from "../../simulation/mutants/mutants.ts";
 import type { SeedRange, SeedResult } from "../../simulation/seed-runner.ts";
 import { runInProcess } from "../../simulation/sim-process.ts";
 import { sometimes } from "../../simulation/sometimes.ts";
+import { compareSeeds } from "../../simulation/sql/seeds.ts";
 import type { Overrides } from "../../simulation/swarm.ts";
 import { isFullTier } from "../../support/tier.ts";
 
@@ -33,7 +34,7 @@ const flagsOf = ({ voters, replacesOften, favors = [], uses = [], targetedFault 
     targetedFault === undefined ? "" : ` --targeted-fault "${targetedFault}"`,
   ].join("");
 /** Bugs that are found within seconds. The full tier runs all mutants in separate steps. */
-const sought = ["log-never-synced", "vote-not-persisted"];
+const sought = ["log-never-synced", "vote-not-persisted", "schema-reloaded-under-explain"];
 
 const quietly = {
   msMax: Number.MAX_SAFE_INTEGER,
@@ -146,4 +147,18 @@ test("simulated voters and an outbound-only replica on slow links transfer every
     return "go on";
   });
   expect(violations, "npm run sim -- --slow-links --from 4 --seeds 2").toEqual([null, null]);
+});
+
+test("generated SQL gets the answers of plain SQLite, and reaches the rare paths", { timeout: 1_800_000 }, async () => {
+  const { failures, reached } = await compareSeeds({ first: 4, count: 18, checksDeterminism: false });
+  expect(failures).toEqual([]);
+  const rare = ["main thread writes to the log", "overtaken transaction committed", "overtaken transaction conflicted"];
+  const events = ["restart", "new leader", "load", "cancellation", "next day", "bulk inserts"].map(
+    (name) => `path: ${name}`,
+  );
+  expect([...rare, ...events].filter((name) => !reached.has(name))).toEqual([]);
+});
+
+test("the comparison with plain SQLite is deterministic for a given seed", { timeout: 300_000 }, async () => {
+  expect((await compareSeeds({ first: 22, count: 1, checksDeterminism: true })).failures).toEqual([]);
 });

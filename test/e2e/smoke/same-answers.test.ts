@@ -1,4 +1,7 @@
-/** Compares quolite, which serves one client with many connections, with a single connection of plain SQLite. */
+/**
+ * Compares real nodes with plain SQLite in what `test/simulation/sql` leaves out: awkward names and comments, every PRAGMA, the query plans
+ * of larger tables, and the counters that clients share.
+ */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { idleCluster } from "../../support/cluster-fixture.ts";
@@ -45,7 +48,6 @@ interface Subject {
   /** These see the counters of the writers' connection. */
   readonly counterReaders: Clients;
   readonly readers: Readonly<Record<string, Client>>;
-  readonly describers: Readonly<Record<string, Client>>;
 }
 
 /** Returns the ways over HTTP. rqlite's API writes to the default database, and a libSQL stream to a named one. */
@@ -53,16 +55,12 @@ function overHttp(name: string | null, leader: Fetch, follower = leader): Subjec
   const db = name === null ? "" : `&db=${name}`;
   const [own, other] = [new Stream(name), new Stream(name)];
   const tooLongForInline = (client: Client) => (sql: string) => client(" ".repeat(1100) + sql);
-  const inSession = (stream: Stream, begin: string, method: "run" | "describe") => (sql: string) =>
-    stream.inSession(leader, begin, () => stream[method](leader, sql));
+  const inSession = (stream: Stream, begin: string) => (sql: string) =>
+    stream.inSession(leader, begin, () => stream.run(leader, sql));
   const query = `/db/query?level=linearizable${db}`;
   const [onLeader, onFollower] = [rqlite(leader, query), rqlite(follower, query)];
   const request = rqlite(leader, `/db/request?level=weak${db}`);
-  const ofStream: Clients = [
-    (sql) => own.run(leader, sql),
-    (sql) => own.run(follower, sql),
-    inSession(own, "BEGIN", "run"),
-  ];
+  const ofStream: Clients = [(sql) => own.run(leader, sql), (sql) => own.run(follower, sql), inSession(own, "BEGIN")];
   // rqlite's counters belong to its writing connection, so it takes a write to read them.
   const withWrite = async (sql: string) => {
     const body = JSON.stringify([sql, "CREATE TABLE IF NOT EXISTS seen(value)"]);
@@ -81,9 +79,8 @@ function overHttp(name: string | null, leader: Fetch, follower = leader): Subjec
       request,
       writer: rqlite(leader, `/db/query?level=strong${db}`),
       stream: (sql) => other.run(follower, sql),
-      session: inSession(other, "BEGIN", "run"),
+      session: inSession(other, "BEGIN"),
     },
-    describers: { stream: (sql) => other.describe(follower, sql), session: inSession(other, "BEGIN", "describe") },
   };
 }
 
@@ -126,11 +123,6 @@ async function differences(subject: Subject): Promise<string[]> {
       if (isComparable || typeof actual !== typeof expected) compare(way, sql, actual, expected);
     }
   };
-  /** Describes the text that earlier changes have left in a statement cache. */
-  const describe = async (sql: string) => {
-    for (const [way, client] of Object.entries(subject.describers))
-      compare(way, sql, await client(sql), plain.describe(sql));
-  };
   const checks = [
     () => read(statements.query()),
     () => {
@@ -140,8 +132,6 @@ async function differences(subject: Subject): Promise<string[]> {
     },
     () => read(statements.pragma(rng.pick(ofTheContent))),
     () => read(statements.pragma(rng.pick(ofTheContent))),
-    () => read(statements.pragma(rng.pick(["integrity_check", "quick_check"]))),
-    () => describe(`SELECT * FROM [${rng.pick(tables).replaceAll("~", " ")}]`),
     async () => {
       const [sql, expected] = [statements.spell(counters(0)), plain.run(counters(uncounted))];
       compare("counters", sql, await rng.pick(subject.counterReaders)(sql), expected);

@@ -17,4 +17,5 @@ export interface Mutant {
 
 /** A single node. */
 export const alone: Overrides = { voters: 1, replicas: 0, httpThreads: 0 };
+export const besidePlainSqlite: Overrides = { voters: null, replicas: null, comparison: { shrinks: false } };
 export const three: Overrides = { voters: 3, replicas: 0, httpThreads: 0 };

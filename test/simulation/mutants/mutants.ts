@@ -16,6 +16,7 @@ import { raftMutants } from "./raft-mutants.ts";
 import { replayMutants } from "./replay-mutants.ts";
 import { servingMutants } from "./serving-mutants.ts";
 import { shippingMutants } from "./shipping-mutants.ts";
+import { sqlMutants } from "./sql-mutants.ts";
 import { storageMutants } from "./storage-mutants.ts";
 import { streamMutants } from "./stream-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
@@ -43,4 +44,5 @@ export const mutants: readonly Mutant[] = [
   ...disasterMutants,
   ...diskMutants,
   ...offlineMutants,
+  ...sqlMutants,
 ];

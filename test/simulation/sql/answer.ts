@@ -13,12 +13,10 @@ export interface Expected extends Answer {
 }
 
 /** Removes what a protocol puts around SQLite's message. */
-export const failedWith = (message: string): Answer => ({
-  error: message.replace(
-    /^(?:SQLITE_\w+: |sqlite3 result code \d+: |SQL(?:ite| input) error: )+| \(at offset \d+\)$/g,
-    "",
-  ),
-});
+export const messageOf = (text: string): string =>
+  text.replace(/^(?:SQLITE_\w+: |sqlite3 result code \d+: |SQL(?:ite| input) error: )+| \(at offset \d+\)$/g, "");
+
+export const failedWith = (text: string): Answer => ({ error: messageOf(text) });
 
 export const hasFailed = ({ error }: Answer): boolean => error !== undefined;
 

@@ -2,8 +2,9 @@
 import type { SqlValue } from "@sqlite.org/sqlite-wasm";
 import type { Rng } from "../../support/rng.ts";
 import { Violation } from "../harness/simulation.ts";
+import { hasFailed } from "./answer.ts";
 import { textOf } from "./cluster.ts";
-import { isShadowTable, isUnreported } from "./differences.ts";
+import { asReplayed, isShadowTable, isUnreported } from "./differences.ts";
 import { PlainConnection, putFile, sqlite } from "./plain-sqlite.ts";
 import { answerOf, post, query, type RqliteResult } from "./rqlite-paths.ts";
 import { schemaQuery, views } from "./statements.ts";
@@ -96,7 +97,8 @@ function replay(copy: PlainConnection, change: Change): void {
     throw new Violation("a change stream can be replayed", `${JSON.stringify(change)}: ${error ?? "no such row"}`);
   };
   if (op === "SCHEMA") {
-    run(change.sql.replace(/\bother\./, ""));
+    // The subscriber has not attached its copy under the writer's alias.
+    run(asReplayed(change.sql).replace(/\bother\./, ""));
     return;
   }
   const columns = copy.db.selectValues("SELECT name FROM pragma_table_info(?)", [table]).map(String);
@@ -135,6 +137,17 @@ async function checkChanges(world: World, { database }: Step, rng: Rng): Promise
   world.compare(copy.runAll(sqls), plain.runAll(sqls), startsOver ? "a backup" : "a replayed change stream");
 }
 
+/** A stream never reports the rows of a virtual table, so a node that is asked for them must say so. */
+async function checkWarning({ sim, cluster }: World, { database }: Step, rng: Rng): Promise<void> {
+  using plain = new PlainConnection(database);
+  if (hasFailed(plain.describe("SELECT * FROM f"))) return;
+  await sim.sleep(deliveryMs);
+  const url = urlOf("/db/changes", database, "tables=f");
+  await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: deliveryMs });
+  if (!sim.trace.lines.some(({ text }) => text.includes('selects the virtual table "f"')))
+    throw new Violation("a node warns of tables whose rows it doesn't report", url);
+}
+
 const liveQueries = [...views, "t1"].map((name) => `SELECT * FROM ${name}`);
 
 async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Promise<void> {
@@ -144,7 +157,7 @@ async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Pro
   const chunks = watchers.get(database) ?? [];
   if (!watchers.has(database)) {
     // A live query must be valid when it begins.
-    if (expected.some(({ error }) => error !== undefined)) return;
+    if (expected.some(hasFailed)) return;
     watchers.set(database, chunks);
     await sim.sleep(deliveryMs);
     const url = urlOf("/db/watch", database, "exact", ...liveQueries.map((sql) => `q=${encodeURIComponent(sql)}`));
@@ -171,5 +184,6 @@ export const checks: Record<string, Path> = {
   "check of the content": { weight: 3, run: checkContent },
   "check of a dump": { weight: 1, run: checkDump },
   "check of the change stream": { weight: 4, needs: "change recording", run: checkChanges },
+  "check of a virtual table's stream": { weight: 1, needs: "change recording", run: checkWarning },
   "check of live queries": { weight: 3, needs: "live queries", run: checkLiveQueries },
 };

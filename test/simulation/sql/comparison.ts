@@ -84,7 +84,9 @@ export async function compareSeed(seed: number, trace: Trace, shrinks: boolean):
   const { report, stepCount } = await play(seed, history, trace);
   if (report.violation === null || !shrinks) return report;
   const { property } = report.violation;
-  const fails = async (shorter: History) => (await play(seed, shorter)).report.violation?.property === property;
+  // A shorter history must fail at the same statement, or shrinking could drift to another difference.
+  const symptomOf = ({ violation }: SeedReport) => `${violation?.property} ${violation?.message.split("\n")[0]}`;
+  const fails = async (shorter: History) => symptomOf((await play(seed, shorter)).report) === symptomOf(report);
   const shrunk = await shrink({ ...history, steps: history.steps.slice(0, stepCount) }, fails);
   const { script, report: last } = await play(seed, shrunk);
   const setting = [

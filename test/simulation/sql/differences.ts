@@ -1,4 +1,17 @@
-/** Every deliberate difference between quolite and plain SQLite that the comparison meets. Any other one is a bug. */
+/**
+ * The deliberate differences between quolite and plain SQLite. Any other one is a bug. The code below removes some from the answers, and
+ * histories avoid the following ones:
+ *
+ * - Settings end with their request or stream, and a transaction that a request leaves open is rolled back.
+ * - Only streams and open transactions have temporary objects, and only named databases can be attached.
+ * - `PRAGMA foreign_keys=OFF` also works inside a transaction, and PRAGMAs that tune files and caches have no effect.
+ * - `/db/execute` returns no rows for a query.
+ * - All clients of rqlite's API share their counters, so these are read only after a write of the same request. `total_changes()` may
+ *   leave out FTS5's own writes, and after a VACUUM, `last_insert_rowid()` also counts quolite's hidden tables.
+ * - ANALYZE raises `schema_version`.
+ * - A transaction without the write lock can conflict, also with the sweeps of named databases.
+ * - With reserved row IDs, a skipped row can leave its ID unused, and the ID of a deleted last row may not be given again.
+ */
 import type { Answer } from "./answer.ts";
 import { countersQuery, schemaQuery, vectorSearch } from "./statements.ts";
 import type { Feature } from "./step.ts";
@@ -73,3 +86,7 @@ export const isUnreported = (table: string): boolean => /^(?:[fr]$|[fr]_|sqlite_
 
 /** The layout of an index in FTS5 or R-Tree depends on which writes shared a commit, so only searches and `integrity_check` compare it. */
 export const isShadowTable = (table: string): boolean => /^[fr]_/.test(table);
+
+/** A change stream doesn't report that ANALYZE has created the table of statistics, so a subscriber may have none to drop. */
+export const asReplayed = (sql: string): string =>
+  sql.replace("DROP TABLE sqlite_stat1", "DROP TABLE IF EXISTS sqlite_stat1");

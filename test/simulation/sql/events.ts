@@ -33,6 +33,8 @@ async function load(world: World, { database }: Step, rng: Rng): Promise<void> {
   const backup = world.backups.get(source);
   if (backup === undefined) return;
   await world.cluster.fetch(rng, urlOf("/db/load", database), { body: backup.bytes });
+  // The loaded file may have other databases under the same names, which ends their streams.
+  if (database === defaultDatabase) world.abandonStreams(namedDatabases);
   if (database === defaultDatabase) for (const [name, file] of backup.plainFiles) putFile(name, file);
   else putFile(database, backup.plainFiles.get(source));
 }
@@ -44,14 +46,15 @@ async function copy(world: World, { database }: Step, rng: Rng): Promise<void> {
     namedDatabases.find((name) => name !== database),
     "there are two named databases",
   );
-  world.abandonStreams();
+  world.abandonStreams([database]);
   world.watchers.delete(database);
   await world.cluster.fetch(rng, `/databases/${database}`, { method: "DELETE" });
   await world.cluster.fetch(rng, `/databases/${database}?from=${source}`);
   putFile(database, fileOf(source));
 }
 
-const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
+/** It outlasts every time limit of a slow thread, but would end if a subscriber were told to replay it. */
+const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000000) SELECT max(i) FROM n";
 
 /** Runs statements in a transaction whose last one never ends. Its client leaves, or its time limit passes. */
 async function cancel({ sim, cluster }: World, { database, sqls }: Step, rng: Rng): Promise<void> {

@@ -3,15 +3,7 @@ import type { Rng } from "../../support/rng.ts";
 import { type Answer, type Expected, hasFailed, sqlsOf } from "./answer.ts";
 import { LibsqlStream } from "./libsql-stream.ts";
 import { type Statements, vectorSearch } from "./statements.ts";
-import {
-  defaultDatabase,
-  namedDatabases,
-  type Path,
-  type Step,
-  several,
-  withSavepoints,
-  withTransactions,
-} from "./step.ts";
+import { defaultDatabase, namedDatabases, type Path, type Step, withSavepoints, withTransactions } from "./step.ts";
 import type { World } from "./world.ts";
 
 /** Returns the database's long-lived stream, which keeps its temporary tables while other clients change the schema. */
@@ -105,7 +97,7 @@ async function behindLock(world: World, { database, sqls, rivalSqls }: Step, rng
   const { ours, plain } = lastingStream(world, database);
   const [first = ""] = sqls;
   // Other statements would not wait.
-  if (hasFailed(plain.describe(first)) || !/^(?:INSERT|REPLACE|UPDATE|DELETE|ALTER)(?!.*t3)/.test(first)) return;
+  if (hasFailed(plain.describe(first)) || !/^(?:INSERT|REPLACE|UPDATE|DELETE|ALTER)/.test(first)) return;
   const rival = new LibsqlStream(world.cluster, database);
   using plainRival = world.plain(database, "libSQL");
   const ofRival = plainRival.runInTransaction([...rivalSqls, "COMMIT", "ROLLBACK"]);
@@ -140,9 +132,9 @@ async function bulkInserts(world: World, { database }: Step, rng: Rng): Promise<
   await run(["DROP TABLE bulk"]);
 }
 
-/** Adds up to three statements at random places. */
-function sprinkled(sqls: string[], rng: Rng, draw: () => string): string[] {
-  for (const sql of several(rng, 3, draw)) sqls.splice(rng.below(sqls.length + 1), 0, sql);
+/** Adds statements at up to three random places. */
+function sprinkled(sqls: string[], rng: Rng, draw: () => string[]): string[] {
+  for (let left = rng.within(1, 3); left > 0; left--) sqls.splice(rng.below(sqls.length + 1), 0, ...draw());
   return sqls;
 }
 
@@ -155,7 +147,12 @@ export const libsqlPaths: Record<string, Path> = {
   stream: { weight: 12, draw: withTransactions, run: shortStream },
   "stream with temporary objects": { weight: 8, draw: withTemporaryObjects, run: continueStream },
   describe: { weight: 2, draw: (statements) => [statements.query()], run: describe },
-  "overtaken transaction": { weight: 6, rival: "own", draw: withSavepoints, run: overtaken },
+  "overtaken transaction": {
+    weight: 6,
+    rival: "own",
+    draw: (statements, rng) => [...withSavepoints(statements, rng), ...(rng.chance(0.2) ? statements.temporary() : [])],
+    run: overtaken,
+  },
   "write behind a lock": {
     weight: 5,
     rival: "own",
@@ -166,7 +163,7 @@ export const libsqlPaths: Record<string, Path> = {
   attach: {
     weight: 4,
     needs: "named databases",
-    draw: (statements, rng) => sprinkled([statements.write()], rng, () => statements.attached()),
+    draw: (statements, rng) => sprinkled([statements.write()], rng, () => [statements.attached()]),
     run: attach,
   },
 };

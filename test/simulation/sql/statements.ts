@@ -76,7 +76,19 @@ export class Statements {
     return ["REPLACE INTO log VALUES(0, zeroblob(2500000))", ...this.any(), "DELETE FROM log WHERE id = 0"];
   }
 
-  temporary(): string {
+  temporary(): string[] {
+    if (this.#rng.chance(0.9)) return [this.#temporaryStatement()];
+    // A table that hides another is dropped at once, because SQLite's own VACUUM would lose the hidden table's indexes.
+    return [
+      "CREATE TEMP TABLE t3(id INTEGER PRIMARY KEY, c, b, a)",
+      this.write(),
+      this.write(),
+      "SELECT * FROM t3",
+      "DROP TABLE temp.t3",
+    ];
+  }
+
+  #temporaryStatement(): string {
     const { table, id } = this.#names();
     if (this.#vocabulary.optimizes && this.#rng.chance(0.1)) return "PRAGMA optimize = 0x10002";
     return this.#rng.pick([
@@ -85,14 +97,10 @@ export class Statements {
       `INSERT INTO staging VALUES(${id})`,
       `DELETE FROM ${table} WHERE id IN staging`,
       "SELECT * FROM staging",
-      this.#rng.pick(["DROP TABLE staging", `CREATE TEMP VIEW latest AS SELECT * FROM ${table}`, "DROP VIEW latest"]),
+      this.#rng.pick(["DROP TABLE staging", "CREATE TEMP VIEW latest AS SELECT * FROM t1", "DROP VIEW latest"]),
       "SELECT * FROM latest",
       `INSERT INTO staging SELECT count(*) FROM ${this.#rng.pick(views)}`,
-      this.#rng.pick([
-        "CREATE TEMP TABLE t3(id INTEGER PRIMARY KEY, c, b, a)",
-        "DROP TABLE temp.t3",
-        "CREATE TEMP TRIGGER IF NOT EXISTS logged AFTER INSERT ON main.t2 BEGIN REPLACE INTO log VALUES(1, new.id); END",
-      ]),
+      "CREATE TEMP TRIGGER IF NOT EXISTS logged AFTER INSERT ON main.t2 BEGIN REPLACE INTO log VALUES(1, new.id); END",
     ]);
   }
 

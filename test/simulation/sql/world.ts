@@ -74,9 +74,11 @@ export class World {
   }
 
   /** Drops the streams without telling the nodes. */
-  abandonStreams(): void {
-    for (const { plain } of this.streams.values()) plain[Symbol.dispose]();
-    this.streams.clear();
+  abandonStreams(databases = this.databases): void {
+    for (const database of databases) {
+      this.streams.get(database)?.plain[Symbol.dispose]();
+      this.streams.delete(database);
+    }
   }
 
   close(): void {

@@ -1,5 +1,6 @@
 /** Clients of plain SQLite and of each of quolite's interfaces, with their answers in one form. */
-import sqlite3InitModule, { type PreparedStatement } from "@sqlite.org/sqlite-wasm";
+import sqlite3InitModule from "@sqlite.org/sqlite-wasm";
+import { messageOf } from "../../../simulation/sql/answer.ts";
 
 /** The rows, each as pairs of a column and its value, or the text of an error. */
 export type Answer = readonly (readonly unknown[])[] | string;
@@ -9,10 +10,6 @@ export type Fetch = (path: string, init?: RequestInit) => Promise<Response>;
 
 const paired = (columns: string[], rows: unknown[][]): Answer =>
   rows.map((row) => row.map((value, at) => [columns[at], value]));
-
-/** Removes what a protocol puts around SQLite's message. */
-const messageOf = (message: string): string =>
-  message.replace(/^(?:SQLITE_\w+: |sqlite3 result code \d+: |SQLite (?:input )?error: )+| \(at offset \d+\)$/g, "");
 
 const sqlite = await sqlite3InitModule();
 // It would print each statement that fails.
@@ -34,22 +31,12 @@ export class PlainSqlite {
   }
 
   run(sql: string): Answer {
-    return this.#withStatement(sql, (statement) => {
-      const rows = [];
-      while (statement.step()) rows.push(statement.get([]));
-      return rows.length === 0 ? [] : paired(statement.getColumnNames(), rows);
-    });
-  }
-
-  describe(sql: string): Answer {
-    return this.#withStatement(sql, (statement) => [statement.getColumnNames()]);
-  }
-
-  #withStatement(sql: string, use: (statement: PreparedStatement) => Answer): Answer {
     let statement = null;
     try {
       statement = this.db.prepare(sql);
-      return use(statement);
+      const rows = [];
+      while (statement.step()) rows.push(statement.get([]));
+      return rows.length === 0 ? [] : paired(statement.getColumnNames(), rows);
     } catch (error) {
       return messageOf((error as Error).message);
     } finally {
@@ -99,11 +86,6 @@ export class Stream {
     if (typeof result === "string") return result;
     const rows = result.rows.map((row) => row.map(plainValue));
     return paired(namesOf(result), rows);
-  }
-
-  async describe(send: Fetch, sql: string): Promise<Answer> {
-    const result = await this.#request(send, { type: "describe", sql });
-    return typeof result === "string" ? result : [namesOf(result)];
   }
 
   /** Runs `work` in a transaction that stays open between requests, which takes a session. */
