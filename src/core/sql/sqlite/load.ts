@@ -158,6 +158,7 @@ class Instance implements Sqlite {
     let replayables: ReplayableFunctions | undefined;
     const idOf = (number: number, given: bigint | null): bigint | null => this.#connection(number).rowIds.idOf(given);
     const updated = (number: number, action: number, schema: number, table: number, id: bigint): void => {
+      if (action === Action.update) this.#connection(number).rowIds.stored(table, id);
       if (action === Action.insert) this.#connection(number).rowIds.inserted(schema, table, id);
     };
     this.#shared = {

@@ -348,9 +348,16 @@ export class ReservedRowIds implements RowIds {
       this.#watched.set(tableName, sequence);
     }
     const { insert } = this;
-    if (insert?.offered === id) spend(insert, id);
+    this.stored(tableName, id);
     if (insert?.sequence?.generation !== sequence?.generation || insert?.own.has(id) !== true) sequence?.taken(id);
     else if (insert.tape !== null && id < insert.previous) insert.tape.record.isLate = true;
+  }
+
+  /** Called for each new or updated row, because an upsert can move a row to the ID that its skipped insert was offered, or beyond. */
+  stored(tableName: number, id: bigint): void {
+    const { insert } = this;
+    if (insert === null || insert.offered === null || id < insert.offered) return;
+    if (id === insert.offered || foldCase(this.#connection.heap.string(tableName)) === insert.table) spend(insert, id);
   }
 
   release(): void {
