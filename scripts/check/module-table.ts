@@ -116,6 +116,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "storage/reader": {
     modules: [
+      "sql/words",
       "storage/databases",
       "base",
       "ports",

@@ -1,17 +1,18 @@
 /** Short histories in which a node's connections once disagreed. `test/simulation/sql` searches for more. */
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { keyFile } from "../../support/fixed-key.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
 
 type Result = { error?: { message: string }; response: { result: { rows: { value?: string }[][] } } };
 
-async function start(name: string | null) {
-  const root = await open({ dir: join(workspace(), "data"), txIdleMax: "5m" });
+async function start(name: string | null, options = {}) {
+  const root = await open({ dir: join(workspace(), "data"), txIdleMax: "5m", ...options });
   onTestFinished(() => root.close());
   const db = name === null ? root : await root.databases.create(name);
   /** Returns a libSQL stream. It sends a request for each statement, throws at the first error, and returns the last one's values. */
-  const newStream = () => {
+  const newStream = (headers = {}) => {
     let baton: unknown = null;
     return async (...sqls: string[]) => {
       let values: unknown[] = [];
@@ -20,6 +21,7 @@ async function start(name: string | null) {
         const response = await root.fetch(`${name === null ? "" : `/dev/${name}`}/v3/pipeline`, {
           method: "POST",
           body,
+          headers,
         });
         if (!response.ok) throw new Error(await response.text());
         const answer = (await response.json()) as { baton: unknown; results: [Result] };
@@ -160,6 +162,55 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     expect((await changes.next()).value).toMatchObject({ events: [{ after: ada }] });
   });
 
+  test("a transaction that has changed a temporary table conflicts with growth only if it has grown too", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec(`${people}; ${insertAda}; CREATE TABLE file(content)`);
+    const stream = newStream();
+    const commitAfterGrowth = async (fax: string) => {
+      await stream("BEGIN CONCURRENT", `UPDATE person SET fax = ${fax}`, "INSERT INTO staging VALUES(1)");
+      await db.execute("INSERT INTO file VALUES(zeroblob(20000))");
+      await stream("COMMIT");
+    };
+    await stream(temporary);
+    await commitAfterGrowth("5");
+    await expect(commitAfterGrowth("zeroblob(20000)")).rejects.toThrow("database is locked");
+    expect(await stream("SELECT fax, integrity_check FROM person, staging, pragma_integrity_check")).toEqual([
+      "5",
+      "ok",
+    ]);
+  });
+
+  test("a parallel transaction commits after it has failed to create a temporary table", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec(people);
+    const stream = newStream();
+    await expect(stream("BEGIN PARALLEL", "CREATE TEMP TABLE copy AS SELECT * FROM missing")).rejects.toThrow(
+      "no such table",
+    );
+    expect(await stream(insertAda, "COMMIT", "SELECT name FROM person")).toEqual(["Ada"]);
+  });
+
+  test("an upsert that moves a row to its reserved ID doesn't give that ID to the next row", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec("CREATE TABLE tag(id INTEGER PRIMARY KEY, text UNIQUE); INSERT INTO tag VALUES(1, 'a')");
+    const upsert =
+      "INSERT INTO tag(text) VALUES('a'), ('b') ON CONFLICT DO UPDATE SET id = excluded.id, text = excluded.text";
+    expect(await newStream()("BEGIN PARALLEL", upsert, "COMMIT", "SELECT * FROM tag")).toEqual(["2", "a", "3", "b"]);
+  });
+
+  test("a change stream reports the schema change that follows a conflicting one", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await db.exec(people);
+    await stream(temporary, insertAda, "BEGIN CONCURRENT", "CREATE TABLE lost(id)", insertAda);
+    await db.execute(insertAda);
+    await expect(stream("COMMIT")).rejects.toThrow("database is locked");
+    const changes = db.changes()[Symbol.asyncIterator]();
+    await changes.next();
+    await stream("BEGIN CONCURRENT", "DROP INDEX by_email", insertAda, "COMMIT");
+    expect((await changes.next()).value).toMatchObject({ events: [{ sql: "DROP INDEX by_email" }, { after: ada }] });
+  });
+
   test("a parallel transaction reports the errors of an insert's rows in their order", async () => {
     const { db, newStream } = await start(name);
     await db.exec("CREATE TABLE item(id INTEGER PRIMARY KEY); INSERT INTO item VALUES(1)");
@@ -167,4 +218,13 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     await expect(stream("BEGIN PARALLEL", "INSERT INTO item VALUES(1), ('x') RETURNING id")).rejects.toThrow("UNIQUE");
     await expect(stream("INSERT INTO item VALUES(2), ('x') RETURNING id")).rejects.toThrow("datatype mismatch");
   });
+});
+
+test("a token that may only read can't store statistics from a transaction", async () => {
+  const { db, newStream } = await start(null, { clusterKey: keyFile });
+  await db.exec(`${people}; ${insertAda}`);
+  const { secret } = await db.tokens.create("reader", { perms: ["query"] });
+  const stream = newStream({ authorization: `Bearer ${secret}` });
+  await expect(stream("BEGIN", "SELECT * FROM pragma_optimize(0x10002)")).rejects.toThrow("not authorized");
+  await expect(stream("COMMIT", "SELECT * FROM sqlite_stat1")).rejects.toThrow("no such table");
 });

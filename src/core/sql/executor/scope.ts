@@ -9,7 +9,14 @@ import {
   type StatementError,
   type StopReason,
 } from "../results/mod.ts";
-import type { PreparedText, SqlConnection, SqlError, SqlStatement, StatementTape } from "../sqlite/mod.ts";
+import {
+  mayOnlyRead,
+  type PreparedText,
+  type SqlConnection,
+  type SqlError,
+  type SqlStatement,
+  type StatementTape,
+} from "../sqlite/mod.ts";
 import { isOn, readStatement, type TransactionMode, type TransactionVerb } from "../words/mod.ts";
 import { Effects } from "./effects.ts";
 import { Halt } from "./halt.ts";
@@ -23,7 +30,7 @@ const sqliteError = (code: string, message: string): Failure => ({
   message: `SQLite error: ${message}`,
 });
 
-const notAllowed = sqliteError("AUTH", "not authorized: this user may only read");
+const notAllowed = sqliteError("AUTH", mayOnlyRead);
 const readOnly = sqliteError("READONLY", "attempt to write a readonly database");
 
 /** Returns whether a statement changes data or the schema. */

@@ -1,7 +1,7 @@
 import type { Outcome, TableRules } from "../../base/mod.ts";
 import { hasTemporaryObjects, withSettings } from "../request/mod.ts";
 import { type Failure, isConstraint, isInterrupt, isSqlError, type StatementError } from "../results/mod.ts";
-import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
+import { type PreparedText, type SqlConnection, type SqlError, type SqlStatement, tempIndex } from "../sqlite/mod.ts";
 import {
   isOptimistic,
   nameOf,
@@ -56,8 +56,6 @@ const outsideTransaction: Failure = {
 };
 
 const explainedBytesMax = 64 * 1024;
-/** The database number of `temp` in SQLite's bytecode. */
-const temporaryDatabase = 1;
 const decoder = new TextDecoder();
 const beginSql = new TextEncoder().encode("BEGIN");
 /** Limits on the number and length of the statements kept for `beginAgain` to replay. */
@@ -83,7 +81,7 @@ function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolea
     if (decoder.decode(row.columnBytes(1)) === "Transaction" && row.columnNumber(3) > 0)
       written.add(row.columnNumber(2));
   });
-  return program.ok && written.size === 1 && written.has(temporaryDatabase);
+  return program.ok && written.size === 1 && written.has(tempIndex);
 }
 
 /** The scope of a session's requests, on its dedicated connection. It pauses for the write lock, commits and new snapshots. */
@@ -271,6 +269,7 @@ export class SessionScope extends Scope {
       const fits = this.#opening.length < openingMax && sql.length <= openingBytesMax;
       this.#opening = fits ? [...this.#opening, sql.slice()] : null;
     }
+    this.connection.analyses.isForbidden = !this.mayWrite;
     return super.admit(statement, sql);
   }
 

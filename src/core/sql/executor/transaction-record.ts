@@ -245,7 +245,8 @@ function runAgain(statement: SqlStatement, { bindings, steps, hash }: RecordedSt
     else statement.bindInteger(index, BigInt(value));
   }
   // A write that could not be prepared may be cached here from a request with other settings, and then fails at its first step.
-  const count = steps === 0 && hash !== 0n && statement.countsChanges ? 1 : steps;
+  const hasFailedToPrepare = steps === 0 && hash !== 0n;
+  const count = hasFailedToPrepare && statement.countsChanges ? 1 : steps;
   for (let step = 0; step < count && statement.step() === "row"; step++);
   // The next run of the cached statement must not be charged for the replay.
   statement.takeWork();

@@ -243,6 +243,10 @@ export interface SqlConnection {
   /** Limits the statements that `prepare` returns from now on. They may be refused as late as their first step. */
   setTableRules(rules: TableRules | undefined): void;
   readonly rowIds: RowIds;
+  /** Whatever was derived from the schema is valid only while `generation` stays the same. See `ParsedSchema`. */
+  readonly schema: { readonly generation: number };
+  /** `isForbidden` makes the prepared statement fail if it starts an ANALYZE while it runs, as `PRAGMA optimize` may. */
+  readonly analyses: { isForbidden: boolean };
   readonly hasher: Hasher;
   /** Whether extensions in C are loaded, whose functions may use randomness that no tape sees. */
   readonly hasCompiledExtensions: boolean;
@@ -628,3 +632,5 @@ export interface SqlGroupFunction extends Omit<SqlFunction, "call" | "inWasm"> {
 }
 
 export type AddedFunction = SqlFunction | SqlAggregate | SqlGroupFunction;
+
+export const mayOnlyRead = "not authorized: this user may only read";

@@ -1,5 +1,5 @@
 import { foldCase, quotedText } from "../words/mod.ts";
-import type { ConnectionOptions } from "./api.ts";
+import { type ConnectionOptions, mayOnlyRead } from "./api.ts";
 import { Action, Verdict } from "./codes.ts";
 import type { Settings } from "./connection-settings.ts";
 import type { Heap } from "./heap.ts";
@@ -48,6 +48,8 @@ export class Authorizer {
   checksIntegrity = false;
   callsChanges = false;
   rebuildsTable = false;
+  /** Set when a session prepares the creation of a temporary object, which the writer would refuse. */
+  createsTemporary = false;
   /** True if a PRAGMA may have changed the writer's `temp` database, which all requests share. */
   isTempChanged = false;
   /** A query to run in place of the PRAGMA being prepared, which the authorizer has turned into a no-op. Null for none. */
@@ -135,7 +137,9 @@ export class Authorizer {
   #authorizeOrdinary(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     const { heap } = this.#owner;
     this.#innerGuard.note(action, first, second);
+    if (action === Action.analyze && this.#owner.analyses.isForbidden) return this.#refuse(mayOnlyRead);
     this.#owner.analyses.note(action, first, database);
+    this.createsTemporary ||= this.#role === "session" && insertsIntoTemp(heap, action, database);
     this.callsChanges ||= action === Action.call && heap.string(second) === "changes";
     this.rebuildsTable ||= action === Action.insert && trigger === 0 && isRebuiltTable(heap, first);
     this.checksIntegrity ||= isIntegrityCheck(heap, action, first);
@@ -238,7 +242,9 @@ function actionRefusal(
 ): string | null {
   if (action === Action.attach) return attachRefusal(context, heap.stringOrNull(first));
   if (action === Action.detach) return context.isNamed ? null : `DETACH is not supported ${inDefaultDatabase}`;
-  // Creating any object in `temp` inserts a row into temp's schema table.
-  const isRefused = action === Action.insert && context.isWriter && heap.stringOrNull(database) === "temp";
-  return isRefused ? temporaryRefused : null;
+  return context.isWriter && insertsIntoTemp(heap, action, database) ? temporaryRefused : null;
 }
+
+/** Creating any object in `temp` inserts a row into temp's schema table. */
+const insertsIntoTemp = (heap: Heap, action: number, database: number): boolean =>
+  action === Action.insert && heap.stringOrNull(database) === "temp";

@@ -165,17 +165,19 @@ export class Connection implements NativeConnection {
 
   prepare(sql: Uint8Array, from: number, tape: StatementTape | null = null): Outcome<PreparedText, SqlError> {
     if (this.isAborted) return failed(interrupted);
-    this.schema.verify();
+    if (!this.schema.verify()) {
+      tape?.spoil();
+      return failed(this.isAborted ? interrupted : noMemory);
+    }
+    this.authorizer.createsTemporary = false;
     if (tape !== null && !(this.#define("random") && (this.#options.isShort === true || this.#define("randomblob"))))
       tape.spoil();
     let prepared = this.#prepareWithRebuildGuard(sql, from);
-    if (prepared.ok && prepared.value.statement !== null && this.#role !== "reader")
-      this.rowIds.note(prepared.value.statement, sql.subarray(from, prepared.value.tail), tape);
-    if (prepared.ok && prepared.value.statement?.countsChanges === true && this.rowIds.watch(tape))
-      prepared = this.#withReservedIds(prepared.value, sql.subarray(from, prepared.value.tail), tape);
-    if (prepared.ok && prepared.value.statement?.countsChanges === true) this.rowIds.follow(tape);
+    if (prepared.ok && this.#role !== "reader")
+      prepared = this.#withRowIds(prepared.value, sql.subarray(from, prepared.value.tail), tape);
     if (this.hasTableRules) prepared = this.#withTableGuard(prepared);
     if (tape === null) return prepared;
+    if (this.authorizer.createsTemporary) tape.spoil();
     tape.prepared(
       sql.subarray(from, prepared.ok ? prepared.value.tail : sql.length),
       prepared.ok ? null : prepared.error,
@@ -193,6 +195,15 @@ export class Connection implements NativeConnection {
     if (refusal === null) return prepared;
     statement.release();
     return failed(refusal);
+  }
+
+  /** Tells `rowIds` about a statement that is about to run, and returns that statement or its replacement. */
+  #withRowIds(plain: Prepared, sql: Uint8Array, tape: StatementTape | null): Outcome<Prepared, SqlError> {
+    if (plain.statement !== null) this.rowIds.note(plain.statement, sql, tape);
+    if (plain.statement?.countsChanges !== true) return done(plain);
+    const prepared = this.rowIds.watch(tape) ? this.#withReservedIds(plain, sql, tape) : done(plain);
+    if (prepared.ok) this.rowIds.follow(tape);
+    return prepared;
   }
 
   /** Replaces an INSERT by one that takes its row IDs from a sequence, where that is needed and possible. */
@@ -584,11 +595,11 @@ export class Connection implements NativeConnection {
   }
 
   /** Called after a step that has failed, or that may have ended a transaction or a savepoint. */
-  afterUndo(statement: Statement): void {
+  mayHaveRolledBack(statement: Statement): void {
     if (this.isAborted || this.heap.broken) return;
     // If a write fails while R-Tree has a node open, SQLite keeps its lock, and so its snapshot, until another read has ended.
     if (!statement.readonly && !this.inTransaction && this.#isLocked) this.run("PRAGMA schema_version");
-    this.schema.afterUndo();
+    this.schema.mayHaveRolledBack();
   }
 
   get #isLocked(): boolean {

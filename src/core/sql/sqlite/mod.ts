@@ -1,6 +1,6 @@
 /** sql/sqlite: SQLite's WASM build: bindings, VFS, connections, forbidden SQL. */
 export * from "./api.ts";
-export { namingRandomRowId, outOfMemory, ResultCode, transientDestructor } from "./codes.ts";
+export { namingRandomRowId, outOfMemory, ResultCode, tempIndex, transientDestructor } from "./codes.ts";
 export { type Heap, wasmFunction } from "./heap.ts";
 export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
 export type { BuiltIns, ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-state.ts";

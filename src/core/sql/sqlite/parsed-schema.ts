@@ -7,7 +7,7 @@
  * So the schema is checked at two moments:
  *
  * - before it is used, if the connection has been shown other pages (`verify`);
- * - right after anything that may have undone the connection's own change, while that number is still unused (`afterUndo`).
+ * - right after anything that may have undone the connection's own change, while that number is still unused (`mayHaveRolledBack`).
  *
  * Numbers mean nothing if the pages don't continue the history that SQLite has seen: in another database, after a load, or after a commit
  * that the cluster has refused. Whoever shows such pages must compare the schema's bytes, or call `forget`.
@@ -23,6 +23,7 @@ import { mayBeReserved } from "./own-tables.ts";
 const encoder = new TextEncoder();
 /** A missing table makes SQLite compare its schema version with the file's. No client can create this table. */
 const missingTable = encoder.encode("SELECT 1 FROM main.sqlite_missing");
+const reset = "PRAGMA writable_schema=RESET";
 
 /** Offsets in SQLite's private structures `sqlite3`, `Db` and `Schema`. The tests fail if a new SQLite moves them. */
 const at = {
@@ -43,8 +44,8 @@ interface Owner extends NativeConnection {
 export class ParsedSchema {
   readonly #owner: Owner;
   readonly #pages: Pick<SnapshotStore, "view">;
-  /** The `view` of the pages against which it was last checked. */
-  #checkedView: number | null = null;
+  /** The `view` of the pages against which it was last checked. `due` asks for a check, and `unknown` follows one that has failed. */
+  #checkedView: number | "due" | "unknown" = "due";
   /** True from a statement that changes the schema until the end of its transaction. */
   #isUncommitted = false;
   #generation = 0;
@@ -75,10 +76,21 @@ export class ParsedSchema {
     return ++this.#generation;
   }
 
-  /** Call before the schema is used. Discards it if another connection has changed it. */
-  verify(): void {
+  /** Changes whenever SQLite has freed a parsed schema. */
+  get resetCount(): number {
+    let count = 0;
+    for (let index = 0; index < this.databaseCount; index++)
+      count += this.#owner.heap.word(this.#schemaOf(index) + at.resets);
+    return count;
+  }
+
+  /** Call before the schema is used. Discards it if another connection has changed it. Returns false if there is no memory for that. */
+  verify(): boolean {
     const { view } = this.#pages;
-    if (view !== this.#checkedView && this.#compareVersions()) this.#checkedView = view;
+    if (view === this.#checkedView) return true;
+    const isChecked = (this.#checkedView !== "unknown" && this.#compareVersions()) || this.#owner.run(reset).ok;
+    this.#checkedView = isChecked ? view : "unknown";
+    return isChecked;
   }
 
   /** Parses the schema if necessary. Call it before work that can't be interrupted, because parsing can take any time. */
@@ -92,15 +104,16 @@ export class ParsedSchema {
   }
 
   /** Call after a statement has failed, and after each one that ends a transaction or a savepoint. */
-  afterUndo(): void {
+  mayHaveRolledBack(): void {
     if (!this.#isUncommitted) return;
     this.#isUncommitted = this.#owner.inTransaction;
-    if (!this.#compareVersions()) this.forget();
+    if (this.#checkedView !== "unknown") this.#checkedView = "due";
+    this.verify();
   }
 
   /** Makes SQLite read the schema again, even if its version is the same. */
   forget(): void {
-    this.#owner.mustRun("PRAGMA writable_schema=RESET");
+    this.#owner.mustRun(reset);
   }
 
   /** Counts `main`, `temp` and the attached databases. */
@@ -169,6 +182,7 @@ export const isAnalyze = (sql: Uint8Array, from: number): boolean => new WordRea
  * would keep their old plans. Raising that version after each analysis makes all of them reload, through SQLite's own check.
  */
 export class Analyses {
+  isForbidden = false;
   readonly #owner: Analyzer;
   /** Those that the client's statement analyzes. `PRAGMA optimize` decides that only while it runs. */
   readonly #databases = new Set<string>();
@@ -179,6 +193,7 @@ export class Analyses {
 
   /** Call before a statement is prepared. */
   begin(): void {
+    this.isForbidden = false;
     if (this.#databases.size > 0) this.#databases.clear();
   }
 

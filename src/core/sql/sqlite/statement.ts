@@ -27,7 +27,10 @@ import type { WasmExports } from "./wasm-exports.ts";
 const int32Max = 0x7fffffff;
 /** Values up to this size are bound from a scratch buffer, which SQLite copies. Larger ones are handed over without that copy. */
 export const bindScratchBytes = 16 * 1024;
-const schemaChanged: SqlError = { code: ResultCode.schema, message: "database schema has changed" };
+const schemaChanged: SqlError = {
+  code: ResultCode.schema,
+  message: "database schema has changed: run the EXPLAIN again",
+};
 const nothing = new Uint8Array(0);
 /** Parameters are tracked as the bits of a small integer. A statement with more keeps no bindings between its runs. */
 const trackedParametersMax = 30;
@@ -64,7 +67,7 @@ interface Owner extends NativeConnection {
   failure(code: number): SqlError;
   beforeStep(statement: Statement): void;
   afterStep(statement: Statement, ended: boolean): void;
-  afterUndo(statement: Statement): void;
+  mayHaveRolledBack(statement: Statement): void;
   releaseStatement(statement: Statement): void;
 }
 
@@ -88,6 +91,8 @@ export class Statement implements SqlStatement {
   readonly #exports: WasmExports;
   /** True if the connection needs `beforeStep` and `afterStep`. */
   readonly #watched: boolean;
+  /** For an EXPLAIN: the schema's `resetCount` when it was compiled. */
+  readonly #schemaResets: number;
   #parameterNames: (string | null)[] | null = null;
   #bindFailure: SqlError | null = null;
   #instead: { readonly sql: string; run(): SqlError | null } | null = null;
@@ -119,6 +124,7 @@ export class Statement implements SqlStatement {
     this.readonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
     const explain = heap.exports.sqlite3_stmt_isexplain(pointer);
     this.explain = explain === 1 || explain === 2 ? explain : 0;
+    this.#schemaResets = explain === 0 ? 0 : owner.schema.resetCount;
     this.countsChanges = !this.readonly && (kind === "change" || kind === "with");
     this.returning = this.countsChanges && heap.exports.sqlite3_column_count(pointer) > 0;
     this.#parameterCount = heap.exports.sqlite3_bind_parameter_count(pointer);
@@ -213,7 +219,7 @@ export class Statement implements SqlStatement {
     if ((this.#numbers & ~this.#bound) !== 0) this.#unbind(this.#numbers & ~this.#bound);
     if (this.#watched) this.#owner.beforeStep(this);
     // SQLite never checks the schema for an EXPLAIN, and would print tables that it has freed since.
-    if (this.explain !== 0 && this.info.schemaGeneration !== this.#owner.schema.generation) return schemaChanged;
+    if (this.explain !== 0 && this.#schemaResets !== this.#owner.schema.resetCount) return schemaChanged;
     if (this.info.changesSchema) this.#owner.schema.beforeChange();
     if (this.#instead !== null) {
       const error = this.#instead.run();
@@ -223,7 +229,7 @@ export class Statement implements SqlStatement {
     const code = this.#stepInSqlite();
     // The error must be fetched before any other SQL runs.
     const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
-    if (typeof result === "object" || this.kind === "transaction") this.#owner.afterUndo(this);
+    if (typeof result === "object" || this.kind === "transaction") this.#owner.mayHaveRolledBack(this);
     if (this.#watched) {
       this.#isUnfinished = code === ResultCode.row;
       this.#owner.afterStep(this, !this.#isUnfinished);

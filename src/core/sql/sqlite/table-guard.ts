@@ -7,6 +7,7 @@
  */
 import {
   done,
+  failed,
   joinBytes,
   type Outcome,
   rightsOf,
@@ -29,7 +30,7 @@ import {
 } from "../access/mod.ts";
 import { foldCase, quotedName } from "../words/mod.ts";
 import type { SqlError, SqlStatement } from "./api.ts";
-import { Action, ResultCode } from "./codes.ts";
+import { Action, outOfMemory, ResultCode } from "./codes.ts";
 import { ownerFinder } from "./inner-tables.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
@@ -174,7 +175,7 @@ export class TableGuard {
   #currentSchema(): Outcome<KnownSchema, SqlError> {
     const owner = this.#owner;
     // A session may have moved to a newer snapshot since the statement was prepared.
-    owner.schema.verify();
+    if (!owner.schema.verify()) return failed({ code: ResultCode.noMemory, message: outOfMemory });
     if (this.#schema?.generation === owner.schema.generation) return done(this.#schema);
     const loaded = owner.schema.load();
     if (!loaded.ok) return loaded;

@@ -6,7 +6,7 @@ export { type CommitMark, CommitMarkFile } from "./commit-mark.ts";
 export { type AppendedEntries, EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
 export { FilePages, openUnlessGone } from "./file-pages.ts";
-export { hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
+export { changesFirstPage, hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
 export { type OpenedDir, openDir } from "./open-dir.ts";
 export { OverlaidPages } from "./overlaid-pages.ts";
 export { PageVersions } from "./page-versions.ts";

@@ -1,6 +1,6 @@
 import { equalBytes, type LogIndex, logIndex, present } from "../../base/mod.ts";
 import type { ConnectionOptions, SqlConnection, Sqlite, TransactionStore } from "../../sql/sqlite/mod.ts";
-import { hasOnlyNewSizes } from "./first-page.ts";
+import { changesFirstPage, hasOnlyNewSizes } from "./first-page.ts";
 import { OverlaidPages } from "./overlaid-pages.ts";
 import type { PageVersions } from "./page-versions.ts";
 import type { PendingPages } from "./pending-pages.ts";
@@ -105,22 +105,34 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   }
 
   /**
-   * Moves a transaction to a newer snapshot. Returns false if a page that it has read has
+   * Moves a transaction that has not written yet to a newer snapshot. Returns false if a page that it has read has
    * changed, because SQLite still has the old version in its cache.
    */
   advance(to: LogIndex): boolean {
     const { pinned } = this.#snapshot;
-    if (pinned !== null) {
-      const { index } = this.#versions;
-      if (this.#read.size > readMax && index.lastChangeAt(pinned) !== index.lastChangeAt(to)) return false;
-      if (!index.isSame([1, ...this.#read], pinned, to)) return false;
-      this.#snapshot.release();
-    }
+    if (!this.#isSameAt(to)) return false;
+    if (pinned !== null) this.#snapshot.release();
     this.target(to);
     if (pinned === null) return true;
     this.#snapshot.pin();
     this.#since = to;
     return true;
+  }
+
+  /** Predicts whether the engine would accept the open transaction after the entry `at`. */
+  mayCommitAt(at: LogIndex, connection: SqlConnection): boolean {
+    if (this.#isSameAt(at)) return true;
+    return (
+      this.#firstPage !== null && this.hasOnlyNewSizesAt(at) && !changesFirstPage(connection, "main", this.#firstPage)
+    );
+  }
+
+  #isSameAt(to: LogIndex): boolean {
+    const { pinned } = this.#snapshot;
+    if (pinned === null) return true;
+    const { index } = this.#versions;
+    if (this.#read.size > readMax && index.lastChangeAt(pinned) !== index.lastChangeAt(to)) return false;
+    return index.isSame([1, ...this.#read], pinned, to);
   }
 
   /** Whether everything read so far is unchanged in a newer snapshot, except for the size and freelist fields of page 1. */
@@ -166,6 +178,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   }
 
   close(): void {
+    // A session ends with an untaken commit only if its request has failed as a whole.
     this.takeCommit();
     this.pending.close();
     this.#rows.close();

@@ -63,10 +63,11 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
   }
 
   /** Whether every page read so far is identical in another snapshot. */
-  isSameIn(other: DatabasePages): boolean {
-    if (!equalBytes(other.firstPage, this.firstPage)) return false;
+  isSameIn(other: DatabasePages, isSameFirstPage = equalBytes): boolean {
+    if (!isSameFirstPage(other.firstPage, this.firstPage)) return false;
     const page = new Uint8Array(other.pageSize);
     return this.#read.every((pgno) => {
+      if (pgno > other.pageCount) return false;
       other.readPage(pgno, page);
       return pageHash(this.#hasher, pgno, page) === this.#hashes.get(pgno);
     });
@@ -109,6 +110,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
   }
 
   close(): void {
+    // A session ends with an untaken commit only if its request has failed as a whole.
     this.takeCommit();
     this.pending.close();
   }

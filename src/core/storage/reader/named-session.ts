@@ -1,8 +1,9 @@
 import { equalBytes, type Hasher, type LogIndex, present, protocolTexts } from "../../base/mod.ts";
 import type { Failure } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
+import { quotedName } from "../../sql/words/mod.ts";
 import { attachedPages, type DatabasePages, pagesOf, StoredSchema } from "../databases/mod.ts";
-import type { PendingPages, PendingRows } from "../files/mod.ts";
+import { changesFirstPage, hasOnlyNewSizes, type PendingPages, type PendingRows } from "../files/mod.ts";
 import type { PageChanges } from "../work/mod.ts";
 import type { RowCapture } from "../writer/mod.ts";
 import { NamedSessionPages } from "./named-session-pages.ts";
@@ -124,6 +125,21 @@ export class NamedSession {
     return true;
   }
 
+  /** Predicts whether the engine would accept the open transaction after the entry `at`. */
+  mayCommitAt(at: LogIndex, connection: SqlConnection): boolean {
+    const { connections } = this.#parts;
+    const snapshot = begin(connections, at);
+    if (snapshot === null) return false;
+    const aliases = new Map(Array.from(connection.attached, ([alias, name]) => [name, quotedName(alias)]));
+    const isCurrent = this.#all().every((pages) => {
+      const below = pagesIn(snapshot, pages.name, connections);
+      const isChanged = changesFirstPage(connection, aliases.get(pages.name) ?? "main", pages.firstPage);
+      return below?.identity === pages.identity && pages.isSameIn(below, isChanged ? equalBytes : hasOnlyNewSizes);
+    });
+    connections.give(snapshot);
+    return isCurrent;
+  }
+
   /** Called when the session's snapshot has been unpinned. */
   forgetReads(): void {
     this.#at = null;
@@ -132,7 +148,8 @@ export class NamedSession {
   /** Returns what SQLite has committed, or null if nothing changed. Call `target` next. */
   takeChanges(): PageChanges | null {
     const all = this.#all();
-    if (!all.map((pages) => pages.takeCommit()).includes(true)) return null;
+    if (!this.hasCommit) return null;
+    for (const pages of all) pages.takeCommit();
     const databases = all.map((pages) => pages.changes());
     if (databases.every(({ pgnos }) => pgnos.every((pgno) => pgno === 0))) return null;
     return { type: "transaction", databases, rows: this.#parts.rows.handOver() };

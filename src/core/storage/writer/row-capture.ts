@@ -35,6 +35,8 @@ export class RowCapture implements WriteObserver {
   #attachedNames = noneAttached;
   /** False if a catalog may be out of date. */
   #isCatalogValid = false;
+  /** The generation of the connection's schema when a catalog was last read. */
+  #generation = 0;
   /** True if the open transaction has changed the schema, in which case a rollback changes it again. */
   #hasNewSchema = false;
   /** True while an INSERT, UPDATE or DELETE runs, which can't create tables. */
@@ -91,7 +93,7 @@ export class RowCapture implements WriteObserver {
   beforeStatement(connection: SqlConnection, { countsChanges }: WritingStatement): void {
     this.#isData = countsChanges;
     if (connection.attached !== this.#attachedNames) this.#followAttached(connection.attached);
-    if (this.#isCatalogValid) return;
+    if (this.#isCatalogValid && this.#generation === connection.schema.generation) return;
     this.#isCatalogValid = true;
     for (const { catalog } of [this.#main, ...this.#attached.values()]) {
       catalog.hasNewVersion(connection);
@@ -181,6 +183,7 @@ export class RowCapture implements WriteObserver {
 
   #refresh(connection: SqlConnection, catalog: TableCatalog): boolean {
     const problem = catalog.refresh(connection);
+    this.#generation = connection.schema.generation;
     if (problem === null) return true;
     this.#isCatalogValid = false;
     this.fail(`the schema can't be read: ${problem}`);

@@ -62,6 +62,19 @@ test("an EXPLAIN fails instead of reading freed memory if the schema is discarde
   const statement = prepare(writer, "EXPLAIN INSERT INTO t VALUES(1)");
   expect(statement.step()).toBe("row");
   writer.forgetSchema();
-  expect(statement.step()).toMatchObject({ message: "database schema has changed" });
+  expect(statement.step()).toMatchObject({ message: "database schema has changed: run the EXPLAIN again" });
+  writer.close();
+});
+
+test("an EXPLAIN that needs no schema runs although other SQL has parsed one since", () => {
+  const { store, writer } = database(sqlite, "CREATE TABLE t(a)");
+  const connection = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false });
+  rows(connection, "SELECT * FROM t");
+  rows(writer, "CREATE TABLE u(a)");
+  store.publish();
+  const statement = prepare(connection, "EXPLAIN SELECT 1");
+  rows(connection, "SELECT * FROM t");
+  expect(statement.step()).toBe("row");
+  connection.close();
   writer.close();
 });
