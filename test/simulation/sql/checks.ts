@@ -2,7 +2,7 @@
 import type { SqlValue } from "@sqlite.org/sqlite-wasm";
 import type { Rng } from "../../support/rng.ts";
 import { Violation } from "../harness/simulation.ts";
-import { hasFailed } from "./answer.ts";
+import { type Answer, differingPart, hasFailed } from "./answer.ts";
 import { textOf } from "./cluster.ts";
 import { asReplayed, isShadowTable, isUnreported } from "./differences.ts";
 import { PlainConnection, putFile, sqlite } from "./plain-sqlite.ts";
@@ -41,6 +41,9 @@ async function checkDump(world: World, { database }: Step, rng: Rng): Promise<vo
   const sqls = [
     userSchemaQuery,
     ...rowQueries(plain, (name) => isInternal(name) || name === "sqlite_sequence"),
+    ...(plain.db.selectValue("SELECT 1 FROM sqlite_schema WHERE sql LIKE '%AUTOINCREMENT%'")
+      ? ["SELECT * FROM sqlite_sequence"]
+      : []),
     "SELECT rowid FROM f('p')",
     "PRAGMA integrity_check",
   ];
@@ -125,7 +128,11 @@ async function checkChanges(world: World, { database }: Step, rng: Rng): Promise
   );
   if (events.length === 0) throw new Violation("a change stream begins with its position", url);
   replayedIndexes.set(database, Math.max(...events.map(({ index }) => index)));
-  const startsOver = since === undefined || events.some(({ type }) => type === "reset");
+  const isReset = events.some(({ type }) => type === "reset");
+  const wasReplaced = world.replaced.delete(database);
+  if (isReset && !wasReplaced)
+    throw new Violation("a change stream is reset only for a reason", JSON.stringify(events));
+  const startsOver = since === undefined || isReset;
   if (startsOver) putFile(file, await cluster.fetch(rng, urlOf("/db/backup", database), { method: "GET" }));
   using copy = new PlainConnection(file);
   using plain = new PlainConnection(database);
@@ -150,6 +157,11 @@ async function checkWarning({ sim, cluster }: World, { database }: Step, rng: Rn
 
 const liveQueries = [...views, "t1"].map((name) => `SELECT * FROM ${name}`);
 
+function latestResult(chunks: readonly Uint8Array[], number: number): Answer {
+  const event = eventsIn(`${Buffer.concat(chunks)}`).findLast(({ query }) => query === number);
+  return answerOf(event?.result ?? { error: event?.error ?? "no result" });
+}
+
 async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Promise<void> {
   const { sim, cluster, watchers } = world;
   using plain = new PlainConnection(database);
@@ -167,14 +179,12 @@ async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Pro
       received: (chunk) => chunks.push(chunk),
     });
   }
-  await sim.sleep(deliveryMs);
-  const events = eventsIn(`${Buffer.concat(chunks)}`);
-  const latest = (number: number): RqliteResult => {
-    const event = events.findLast(({ query }) => query === number);
-    return event?.result ?? { error: event?.error ?? "no result" };
-  };
+  const isCurrent = () =>
+    expected.every((answer, number) => differingPart(latestResult(chunks, number), answer) === null);
+  // A live query rests for four times as long as its last run took, which may have been on a slow thread.
+  for (let tries = 0; tries < 20 && !isCurrent(); tries++) await sim.sleep(deliveryMs);
   world.compare(
-    [...liveQueries.keys()].map((number) => answerOf(latest(number))),
+    expected.map((_, number) => latestResult(chunks, number)),
     expected,
     "a live query",
   );

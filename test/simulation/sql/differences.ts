@@ -5,9 +5,10 @@
  * - Settings end with their request or stream, and a transaction that a request leaves open is rolled back.
  * - Only streams and open transactions have temporary objects, and only named databases can be attached.
  * - `PRAGMA foreign_keys=OFF` also works inside a transaction, and PRAGMAs that tune files and caches have no effect.
- * - `/db/execute` returns no rows for a query.
+ * - As in rqlite, `/db/execute` returns no rows for a query, and a string of several reads runs only its last.
  * - All clients of rqlite's API share their counters, so these are read only after a write of the same request. `total_changes()` may
  *   leave out FTS5's own writes, and after a VACUUM, `last_insert_rowid()` also counts quolite's hidden tables.
+ * - A change stream reports a schema change without the settings under which it ran, such as `legacy_alter_table`.
  * - ANALYZE raises `schema_version`.
  * - A transaction without the write lock can conflict, also with the sweeps of named databases.
  * - With reserved row IDs, a skipped row can leave its ID unused, and the ID of a deleted last row may not be given again.

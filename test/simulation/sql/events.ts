@@ -3,7 +3,7 @@ import { present } from "../../../src/core/base/mod.ts";
 import type { Rng } from "../../support/rng.ts";
 import { Violation } from "../harness/simulation.ts";
 import { textOf } from "./cluster.ts";
-import { fileOf, PlainConnection, putFile } from "./plain-sqlite.ts";
+import { fileOf, PlainConnection } from "./plain-sqlite.ts";
 import { defaultDatabase, mixed, namedDatabases, type Path, type Step } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
 
@@ -35,8 +35,8 @@ async function load(world: World, { database }: Step, rng: Rng): Promise<void> {
   await world.cluster.fetch(rng, urlOf("/db/load", database), { body: backup.bytes });
   // The loaded file may have other databases under the same names, which ends their streams.
   if (database === defaultDatabase) world.abandonStreams(namedDatabases);
-  if (database === defaultDatabase) for (const [name, file] of backup.plainFiles) putFile(name, file);
-  else putFile(database, backup.plainFiles.get(source));
+  if (database === defaultDatabase) for (const [name, file] of backup.plainFiles) world.replace(name, file);
+  else world.replace(database, backup.plainFiles.get(source));
 }
 
 /** Replaces a named database by a copy of the other, so that they share a schema again. */
@@ -50,7 +50,7 @@ async function copy(world: World, { database }: Step, rng: Rng): Promise<void> {
   world.watchers.delete(database);
   await world.cluster.fetch(rng, `/databases/${database}`, { method: "DELETE" });
   await world.cluster.fetch(rng, `/databases/${database}?from=${source}`);
-  putFile(database, fileOf(source));
+  world.replace(database, fileOf(source));
 }
 
 /** It outlasts every time limit of a slow thread, but would end if a subscriber were told to replay it. */

@@ -24,6 +24,7 @@ export interface History {
 
 /** These are rarer than other features, because they turn off the paths on the main thread. */
 const chances: Partial<Record<Feature, number>> = { followers: 0.25, "little memory": 0.1 };
+const racingPaths = ["execute", "pipeline", "interactive transaction", "stream with temporary objects"] as const;
 const stepsPerHistory = 400;
 
 export function drawHistory(seed: number): History {
@@ -34,6 +35,7 @@ export function drawHistory(seed: number): History {
     hasTriggers: rng.chance(0.6),
     hasStatistics: rng.chance(0.5) && !features.includes("maintenance"),
     optimizes: features.includes("maintenance"),
+    isReplayed: features.includes("change recording"),
     leavesIdsToSqlite: !features.includes("parallel transactions"),
     schemaChangeShare: rng.pick([0.05, 0.25, 0.4, 0.6]),
   });
@@ -53,6 +55,11 @@ export function drawHistory(seed: number): History {
   const beginning = statements.beginning();
   const steps = databases.map((database) => stepOf("pipeline", database, beginning));
   while (steps.length < stepsPerHistory) {
+    if (rng.chance(0.04)) {
+      // In longer steps, the next statement would usually refresh a connection before another one changes the schema.
+      const database = rng.pick(databases);
+      steps.push(...statements.race().map((sqls) => stepOf(rng.pick(racingPaths), database, sqls)));
+    }
     const name = lots[rng.below(lots.length)] ?? "pipeline";
     const { draw, rival } = present(paths[name], "the path exists");
     const step = stepOf(name, rng.pick(databases), draw?.(statements, rng));

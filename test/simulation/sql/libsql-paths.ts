@@ -132,6 +132,25 @@ async function bulkInserts(world: World, { database }: Step, rng: Rng): Promise<
   await run(["DROP TABLE bulk"]);
 }
 
+/** An insert with reserved row IDs meets conflicts. Which IDs its rows get may differ, but not which rows there are afterwards. */
+async function reservedIds(world: World, step: Step, rng: Rng): Promise<void> {
+  const rows = Array.from({ length: 4 }, (_, line) => `(${rng.within(1, 5)}, ${line})`);
+  const insert = `INTO tag(code, line) VALUES ${rows}`;
+  const sqls = [
+    "CREATE TABLE tag(id INTEGER PRIMARY KEY, code UNIQUE, line)",
+    "INSERT INTO tag(code) VALUES(1), (2)",
+    "BEGIN IMMEDIATE",
+    rng.pick([
+      `INSERT OR ${rng.pick(["IGNORE", "REPLACE", "FAIL"])} ${insert}`,
+      `INSERT ${insert} ON CONFLICT DO UPDATE SET ${rng.pick(["", "id = excluded.id, "])}code = excluded.code, line = 9`,
+    ]),
+    "COMMIT",
+    "SELECT code, line FROM tag",
+    "DROP TABLE tag",
+  ];
+  await shortStream(world, { ...step, sqls }, rng);
+}
+
 /** Adds statements at up to three random places. */
 function sprinkled(sqls: string[], rng: Rng, draw: () => string[]): string[] {
   for (let left = rng.within(1, 3); left > 0; left--) sqls.splice(rng.below(sqls.length + 1), 0, ...draw());
@@ -159,6 +178,7 @@ export const libsqlPaths: Record<string, Path> = {
     draw: (statements) => [...statements.any(), statements.read()],
     run: behindLock,
   },
+  "reserved row IDs": { weight: 2, needs: "parallel transactions", run: reservedIds },
   "bulk inserts": { weight: 1, needs: "parallel transactions", run: bulkInserts },
   attach: {
     weight: 4,

@@ -95,8 +95,9 @@ async function queue(world: World, { database, sqls, rivalSqls }: Step, rng: Rng
 /** Sends all statements in one string, which ends at its first error. */
 async function script(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
   using plain = world.plain(database, "rqlite");
-  const writes = withoutReads(sqls);
-  const all = [...(rng.chance(0.4) ? ["BEGIN", ...writes, "COMMIT"] : writes), "SELECT 'done'"];
+  // As in rqlite, a string of reads runs only its last one.
+  if (sqls.every(isRead)) return;
+  const all = [...(rng.chance(0.4) ? ["BEGIN", ...sqls, "COMMIT"] : sqls), "SELECT count(*) AS n FROM log"];
   const text = all.join("; ") + rng.pick(endings);
   const route = rng.pick(["/db/execute", "/db/request", ...(world.has("loads") ? ["/db/load"] : [])]);
   const [outcome = {}] = await post(
@@ -105,7 +106,9 @@ async function script(world: World, { database, sqls }: Step, rng: Rng): Promise
     urlOf(route, database),
     route === "/db/load" ? Buffer.from(text) : [text],
   );
-  world.compareOutcome(outcome, plain.runUntilError(all));
+  const expected = plain.runUntilError(all);
+  world.compareOutcome(outcome, expected);
+  if (outcome.columns !== undefined) world.compare([outcome], expected.slice(-1));
 }
 
 async function interactive(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {

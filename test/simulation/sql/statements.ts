@@ -22,6 +22,8 @@ export interface Vocabulary {
   readonly hasStatistics: boolean;
   /** Whether `PRAGMA optimize` occurs, whose effect depends on what the connection has done before. */
   readonly optimizes: boolean;
+  /** True if a subscriber replays the schema changes. */
+  readonly isReplayed: boolean;
   /** False if every row is inserted with its ID. */
   readonly leavesIdsToSqlite: boolean;
   readonly schemaChangeShare: number;
@@ -55,13 +57,25 @@ export class Statements {
     return [this.#rng.chance(0.75) ? this.write() : this.read()];
   }
 
+  /** Returns three turns for different connections: an ALTER TABLE that often fails late, another change, and a use of that table. */
+  race(): string[][] {
+    const { table, column, id } = this.#names();
+    const change = this.#rng.pick([`DROP COLUMN ${column}`, "ADD COLUMN d DEFAULT 1 CHECK(id < 2)"]);
+    return [
+      [`ALTER TABLE ${table} ${change}`],
+      this.#schemaChange(),
+      [`REPLACE INTO ${table}(id, c) VALUES(${id}, 'p') RETURNING *`],
+    ];
+  }
+
   savepoint(): string {
     return `${this.#rng.pick(["SAVEPOINT", "SAVEPOINT", "RELEASE", "ROLLBACK TO"])} ${this.#rng.pick(["s", "s", "u"])}`;
   }
 
   /** Returns a setting, which lasts until the end of its request or stream. */
   setting(): string {
-    return `PRAGMA ${this.#rng.pick(["defer_foreign_keys", "recursive_triggers", "legacy_alter_table", "case_sensitive_like"])} = ON`;
+    const legacy = this.#vocabulary.isReplayed ? [] : ["legacy_alter_table"];
+    return `PRAGMA ${this.#rng.pick(["defer_foreign_keys", "recursive_triggers", "case_sensitive_like", ...legacy])} = ON`;
   }
 
   /** Returns a write that is followed by a read of the connection's counters. */
@@ -100,7 +114,7 @@ export class Statements {
       this.#rng.pick(["DROP TABLE staging", "CREATE TEMP VIEW latest AS SELECT * FROM t1", "DROP VIEW latest"]),
       "SELECT * FROM latest",
       `INSERT INTO staging SELECT count(*) FROM ${this.#rng.pick(views)}`,
-      "CREATE TEMP TRIGGER IF NOT EXISTS logged AFTER INSERT ON main.t2 BEGIN REPLACE INTO log VALUES(1, new.id); END",
+      "CREATE TEMP TRIGGER IF NOT EXISTS logged AFTER INSERT ON main.log BEGIN UPDATE log SET a = 1 WHERE id = new.id; END",
     ]);
   }
 

@@ -3,7 +3,7 @@ import { type Answer, differingPart, type Expected, hasFailed, shownBeside } fro
 import { Cluster } from "./cluster.ts";
 import { maskFor } from "./differences.ts";
 import type { LibsqlStream } from "./libsql-stream.ts";
-import { PlainConnection } from "./plain-sqlite.ts";
+import { PlainConnection, putFile } from "./plain-sqlite.ts";
 import { defaultDatabase, type Feature, namedDatabases } from "./step.ts";
 
 /** quolite's backup of a database, with plain SQLite's files of all databases at that time. */
@@ -28,6 +28,8 @@ export class World {
   readonly backups = new Map<string, Backup>();
   /** The log index up to which a subscriber has replayed the changes. */
   readonly replayedIndexes = new Map<string, number>();
+  /** The databases that were replaced since their subscriber has last looked. */
+  readonly replaced = new Set<string>();
   /** What the live queries' client has received. */
   readonly watchers = new Map<string, Uint8Array[]>();
   /** The secret of the token with table rules. */
@@ -49,6 +51,12 @@ export class World {
   /** Opens plain SQLite's database with the settings that quolite gives to clients of this protocol. */
   plain(database: string, protocol: "rqlite" | "libSQL"): PlainConnection {
     return new PlainConnection(database, protocol === "libSQL" || this.has("foreign keys"));
+  }
+
+  /** Replaces plain SQLite's database, as a load or a copy has replaced quolite's. */
+  replace(database: string, file: Uint8Array | undefined): void {
+    putFile(database, file);
+    this.replaced.add(database);
   }
 
   compare(ours: readonly Answer[], expected: readonly Expected[], subject = "quolite"): void {
