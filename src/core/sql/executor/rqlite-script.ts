@@ -298,6 +298,7 @@ export class RqliteScript {
     const released = mustUndo ? null : context.runWatched("RELEASE quolite_statement");
     if (released?.ok === true) return error;
     context.runWithoutLimit("ROLLBACK TO quolite_statement; RELEASE quolite_statement");
+    context.connection.restoreCounters({ ...context.connection.counters(), changes: 0 });
     scope.effects.undo(scope.isAutocommit);
     return released?.error ?? error;
   }
