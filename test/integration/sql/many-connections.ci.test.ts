@@ -211,6 +211,26 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     expect((await changes.next()).value).toMatchObject({ events: [{ sql: "DROP INDEX by_email" }, { after: ada }] });
   });
 
+  test("internal tables stay hidden right after an ANALYZE", async () => {
+    const { db } = await start(name);
+    await db.exec(people);
+    await db.execute(insertAda, { key: "ada" });
+    const [, listed] = await db.batch(["ANALYZE", "SELECT name FROM sqlite_schema ORDER BY name"]);
+    expect(listed?.rows.map(({ name }) => name)).toEqual(["by_email", "person", "sqlite_stat1"]);
+  });
+
+  test("a write with RETURNING that violates a deferred key counts no changes", async () => {
+    const { db } = await start(name, { fk: true });
+    await db.exec("CREATE TABLE node(id INTEGER PRIMARY KEY, next REFERENCES node DEFERRABLE INITIALLY DEFERRED)");
+    const response = await db.fetch(
+      "/db/request",
+      postOf(["INSERT INTO node VALUES(1, 2) RETURNING id", "SELECT changes()"]),
+    );
+    expect(await response.json()).toMatchObject({
+      results: [{ error: "FOREIGN KEY constraint failed" }, { values: [[0]] }],
+    });
+  });
+
   test("a parallel transaction reports the errors of an insert's rows in their order", async () => {
     const { db, newStream } = await start(name);
     await db.exec("CREATE TABLE item(id INTEGER PRIMARY KEY); INSERT INTO item VALUES(1)");

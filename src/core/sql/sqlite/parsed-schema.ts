@@ -6,7 +6,7 @@
  * don't. It also compares only version numbers, and once a change was undone, another connection can give its number to another schema.
  * So the schema is checked at two moments:
  *
- * - before it is used, if the connection has been shown other pages (`verify`);
+ * - before it is used, if the connection has been shown other pages or has set the version itself (`verify`);
  * - right after anything that may have undone the connection's own change, while that number is still unused (`mayHaveRolledBack`).
  *
  * Numbers mean nothing if the pages don't continue the history that SQLite has seen: in another database, after a load, or after a commit
@@ -107,8 +107,13 @@ export class ParsedSchema {
   mayHaveRolledBack(): void {
     if (!this.#isUncommitted) return;
     this.#isUncommitted = this.#owner.inTransaction;
-    if (this.#checkedView !== "unknown") this.#checkedView = "due";
+    this.requireCheck();
     this.verify();
+  }
+
+  /** Makes the next `verify` compare the versions. Call it after a PRAGMA that writes, which may have set the stored version. */
+  requireCheck(): void {
+    if (this.#checkedView !== "unknown") this.#checkedView = "due";
   }
 
   /** Makes SQLite read the schema again, even if its version is the same. */

@@ -230,6 +230,7 @@ export class Statement implements SqlStatement {
     // The error must be fetched before any other SQL runs.
     const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
     if (typeof result === "object" || this.kind === "transaction") this.#owner.mayHaveRolledBack(this);
+    if (this.kind === "pragma" && !this.readonly) this.#owner.schema.requireCheck();
     if (this.#watched) {
       this.#isUnfinished = code === ResultCode.row;
       this.#owner.afterStep(this, !this.#isUnfinished);
