@@ -28,6 +28,9 @@ export class SnapshotPages implements SnapshotStore {
   isBackup = false;
   readonly #versions: PageVersions;
   #target: LogIndex;
+  #view = 0;
+  /** The snapshot for which `view` was last read. */
+  #viewedAt: LogIndex;
   #shape: DatabaseShape;
   #pin: Pin | null = null;
   #lastPin: Pin | null = null;
@@ -37,6 +40,7 @@ export class SnapshotPages implements SnapshotStore {
     this.#versions = versions;
     this.#ahead = new ReadAhead(versions, readAheadFromPages);
     this.#target = versions.index.base.index;
+    this.#viewedAt = this.#target;
     this.#shape = versions.index.shape(this.#target);
   }
 
@@ -54,8 +58,15 @@ export class SnapshotPages implements SnapshotStore {
     return this.#pin?.at ?? null;
   }
 
-  get view(): LogIndex {
-    return this.#pin?.at ?? this.#target;
+  /** Changes only with page 1, which holds the schema's version, so that most writes cost readers no check of their schema. */
+  get view(): number {
+    const at = this.#pin?.at ?? this.#target;
+    const before = this.#viewedAt;
+    if (at === before) return this.#view;
+    const { index } = this.#versions;
+    const isSame = before >= index.base.index && before < at && index.isSame([1], before, at);
+    this.#viewedAt = at;
+    return isSame ? this.#view : ++this.#view;
   }
 
   get pageSize(): number {

@@ -55,7 +55,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return null;
   }
 
-  get view(): LogIndex {
+  get view(): number {
     return this.#snapshot.view;
   }
 
