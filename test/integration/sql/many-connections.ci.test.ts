@@ -231,6 +231,21 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     });
   });
 
+  test("a subscriber keeps a row whose REPLACE has failed on a STRICT table's type", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec("CREATE TABLE part(id INTEGER PRIMARY KEY, n INT) STRICT");
+    await db.exec("INSERT INTO part VALUES(1, 5)");
+    const changes = db.changes()[Symbol.asyncIterator]();
+    await changes.next();
+    const stream = newStream();
+    await expect(stream("BEGIN", "REPLACE INTO part VALUES(1, 'x')")).rejects.toThrow("cannot store TEXT");
+    await stream("INSERT INTO part VALUES(2, 6)", "COMMIT");
+    const kept = { id: 1, n: 5 };
+    expect((await changes.next()).value).toMatchObject({
+      events: [{ before: kept }, { after: kept }, { after: { id: 2 } }],
+    });
+  });
+
   test("a parallel transaction reports the errors of an insert's rows in their order", async () => {
     const { db, newStream } = await start(name);
     await db.exec("CREATE TABLE item(id INTEGER PRIMARY KEY); INSERT INTO item VALUES(1)");

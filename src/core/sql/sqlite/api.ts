@@ -387,7 +387,7 @@ export interface WriteObserver {
   /** Called in the middle of a statement. Must not use the connection. */
   rowChanges(change: RowChange): void;
   /** Called after a statement, even if it has failed. May read the database through the connection. */
-  afterStatement(connection: SqlConnection, statement: WritingStatement): void;
+  afterStatement(connection: SqlConnection, statement: WritingStatement, hasFailed: boolean): void;
   /** Begins a savepoint. A later one may have the same number. The outermost may have the number -1. */
   savepoint(number: number): void;
   /** Undoes everything since the savepoint. If `savepoint` was not called for it: since the last `commit`. */

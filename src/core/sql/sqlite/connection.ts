@@ -586,12 +586,12 @@ export class Connection implements NativeConnection {
     this.observed?.beforeStep(statement);
   }
 
-  /** Called after the same steps. `ended` is true if the step returned no row. */
-  afterStep(statement: Statement, ended: boolean): void {
+  /** Called after the same steps. */
+  afterStep(statement: Statement, result: "row" | "done" | SqlError): void {
     if (this.isAborted) return;
     if (statement.kind === "vacuum") this.authorizer.vacuuming = false;
     else if (statement.kind === "attach" && !this.#attachments.update()) throw new SqliteCrash(outOfMemory);
-    if (ended) this.observed?.ended(statement);
+    if (result !== "row") this.observed?.ended(statement, result !== "done");
   }
 
   /** Called after a step that has failed, or that may have ended a transaction or a savepoint. */

@@ -136,11 +136,11 @@ export class ObservedWrites {
   }
 
   /** Called when the statement has ended. */
-  ended(statement: WritingStatement): void {
+  ended(statement: WritingStatement, hasFailed: boolean): void {
     if (this.isPaused || this.#running !== statement) return;
     this.#running = null;
     this.isPaused = true;
-    this.observer.afterStatement(this.#connection, statement);
+    this.observer.afterStatement(this.#connection, statement, hasFailed);
     this.isPaused = false;
     if (!this.#connection.inTransaction) this.observer.commit();
   }

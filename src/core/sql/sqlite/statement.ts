@@ -66,7 +66,7 @@ interface Owner extends NativeConnection {
   readonly analyses: Analyses;
   failure(code: number): SqlError;
   beforeStep(statement: Statement): void;
-  afterStep(statement: Statement, ended: boolean): void;
+  afterStep(statement: Statement, result: "row" | "done" | SqlError): void;
   mayHaveRolledBack(statement: Statement): void;
   releaseStatement(statement: Statement): void;
 }
@@ -223,7 +223,7 @@ export class Statement implements SqlStatement {
     if (this.info.changesSchema) this.#owner.schema.beforeChange();
     if (this.#instead !== null) {
       const error = this.#instead.run();
-      if (this.#watched) this.#owner.afterStep(this, true);
+      if (this.#watched) this.#owner.afterStep(this, error ?? "done");
       return error ?? "done";
     }
     const code = this.#stepInSqlite();
@@ -233,7 +233,7 @@ export class Statement implements SqlStatement {
     if (this.kind === "pragma" && !this.readonly) this.#owner.schema.requireCheck();
     if (this.#watched) {
       this.#isUnfinished = code === ResultCode.row;
-      this.#owner.afterStep(this, !this.#isUnfinished);
+      this.#owner.afterStep(this, result);
     }
     this.#heap.rethrow();
     this.tape?.stepped(this, result);
@@ -268,7 +268,7 @@ export class Statement implements SqlStatement {
       this.#heap.unwound(error, this.#owner, outer);
     }
     this.#heap.running = outer;
-    if (this.#isUnfinished) this.#owner.afterStep(this, true);
+    if (this.#isUnfinished) this.#owner.afterStep(this, "done");
     this.#isUnfinished = false;
     this.#heap.rethrow();
   }

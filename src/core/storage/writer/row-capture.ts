@@ -25,6 +25,12 @@ interface Schema {
   readonly catalog: TableCatalog;
 }
 
+interface DeletedRow {
+  readonly catalog: TableCatalog;
+  readonly table: CatalogTable;
+  readonly rowId: number | bigint;
+}
+
 /** Change capture: records the rows that the writer changes (see `storage/rows`) for the next log entry. */
 export class RowCapture implements WriteObserver {
   readonly #rows: PendingRows;
@@ -41,6 +47,8 @@ export class RowCapture implements WriteObserver {
   #hasNewSchema = false;
   /** True while an INSERT, UPDATE or DELETE runs, which can't create tables. */
   #isData = false;
+  /** The row whose deletion is the running statement's last recorded change, or null. */
+  #lastDeleted: DeletedRow | null = null;
   /** Offsets of an update's old values in the encoder, followed by the end offset of the last one. */
   readonly #oldStarts: number[] = [];
 
@@ -92,6 +100,7 @@ export class RowCapture implements WriteObserver {
 
   beforeStatement(connection: SqlConnection, { countsChanges }: WritingStatement): void {
     this.#isData = countsChanges;
+    this.#lastDeleted = null;
     if (connection.attached !== this.#attachedNames) this.#followAttached(connection.attached);
     if (this.#isCatalogValid && this.#generation === connection.schema.generation) return;
     this.#isCatalogValid = true;
@@ -121,6 +130,7 @@ export class RowCapture implements WriteObserver {
     const { encoder } = rows;
     const { hasRowIds } = table;
     const { operation, oldRowId, newRowId } = change;
+    this.#lastDeleted = operation === "delete" ? { catalog: schema.catalog, table, rowId: oldRowId } : null;
     rows.enter(schema.database);
     const number = rows.numberOf(table);
     const start = encoder.length;
@@ -133,7 +143,8 @@ export class RowCapture implements WriteObserver {
     rows.ended();
   }
 
-  afterStatement(connection: SqlConnection, statement: WritingStatement): void {
+  afterStatement(connection: SqlConnection, statement: WritingStatement, hasFailed: boolean): void {
+    if (hasFailed && this.#lastDeleted !== null) this.#addIfKept(connection, this.#lastDeleted);
     // If the statement has caused a rollback, a new version is not its doing.
     if (statement.countsChanges || !this.#isCatalogValid) return;
     for (const schema of [this.#main, ...this.#attached.values()])
@@ -162,6 +173,7 @@ export class RowCapture implements WriteObserver {
   }
 
   rollbackTo(number: number): void {
+    this.#lastDeleted = null;
     this.#rows.rollbackTo(number, this.#source);
     if (this.#hasNewSchema) this.#isCatalogValid = false;
   }
@@ -172,6 +184,7 @@ export class RowCapture implements WriteObserver {
   }
 
   rollback(): void {
+    this.#lastDeleted = null;
     this.#rows.rollback(this.#source);
     if (this.#hasNewSchema) this.#isCatalogValid = false;
     this.#hasNewSchema = false;
@@ -199,14 +212,30 @@ export class RowCapture implements WriteObserver {
   #addCreated(connection: SqlConnection, { schema }: TableCatalog, table: CatalogTable): void {
     this.#addSql(table.sql);
     if (table.isVirtual) return;
-    const { encoder } = this.#rows;
     let rowId = 0;
-    const read = connection.read(`SELECT * FROM ${schema}.${quotedName(table.name)}`, (row) => {
+    this.#addInserts(connection, table, `SELECT * FROM ${schema}.${quotedName(table.name)}`, () => ++rowId);
+  }
+
+  /**
+   * A REPLACE reports the deletion of the row that it is about to overwrite. If a STRICT table then rejects the new row, SQLite has
+   * nothing to roll back, and so we never hear that the old one has stayed.
+   */
+  #addIfKept(connection: SqlConnection, { catalog, table, rowId }: DeletedRow): void {
+    if (!table.hasRowIds) return;
+    const key = quotedName(table.columns[table.rowIdColumn]?.name ?? "_rowid_");
+    const query = `SELECT * FROM ${catalog.schema}.${quotedName(table.name)} WHERE ${key} = ${rowId}`;
+    this.#addInserts(connection, table, query, () => rowId);
+  }
+
+  /** Records the rows of a query of all columns as new rows of the table. */
+  #addInserts(connection: SqlConnection, table: CatalogTable, query: string, nextRowId: () => number | bigint): void {
+    const { encoder } = this.#rows;
+    const read = connection.read(query, (row) => {
       if (this.#rows.isCut) return;
       const number = this.#rows.numberOf(table);
       encoder.change(RecordKind.insert, number);
-      encoder.rowId(++rowId);
-      for (const at of table.columns.keys()) this.#write(columnValue(row, at));
+      encoder.rowId(nextRowId());
+      for (const [at, { isVirtual }] of table.columns.entries()) if (!isVirtual) this.#write(columnValue(row, at));
       this.#rows.ended();
     });
     if (!read.ok) this.fail(`the rows of table ${table.name} can't be read: ${read.error.message}`);
