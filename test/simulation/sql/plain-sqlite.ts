@@ -56,6 +56,7 @@ export class PlainConnection implements Disposable {
   }
 
   run(sql: string, values: readonly SqlValue[] = []): Expected {
+    const { inTransaction } = this;
     try {
       return { sql, ...this.#answer(inPlainDialect(sql), values) };
     } catch (error) {
@@ -63,6 +64,10 @@ export class PlainConnection implements Disposable {
       // Until the next read, a failed ALTER TABLE leaves its schema parsed, and a failed write to an R-Tree keeps its lock.
       if (/^ALTER| r /.test(sql)) this.#exec("SELECT 1 FROM sqlite_schema LIMIT 0");
       return { sql, ...failedWith(error.message) };
+    } finally {
+      // After a failed ALTER TABLE, SQLite may keep a schema that is then rolled back. A missing table makes it check.
+      if (inTransaction && (sql.startsWith("ROLLBACK") || !this.inTransaction))
+        this.#exec("SELECT 1 FROM sqlite_missing");
     }
   }
 
