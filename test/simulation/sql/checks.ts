@@ -85,6 +85,8 @@ interface StreamEvent {
 const asLines = { method: "GET", headers: { accept: "application/x-ndjson" } } as const;
 /** A healthy node has sent all events after this time. */
 const deliveryMs = 400;
+/** The same for the changes since the last check, which may have megabytes. */
+const backlogMs = 2000;
 const eventsIn = (text: string): StreamEvent[] =>
   text
     .split("\n")
@@ -124,7 +126,7 @@ async function checkChanges(world: World, { database }: Step, rng: Rng): Promise
   const since = replayedIndexes.get(database);
   const url = urlOf("/db/changes", database, "exact", since !== undefined && `since=${since}`);
   const events = eventsIn(
-    textOf(await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: deliveryMs })),
+    textOf(await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: backlogMs })),
   );
   if (events.length === 0) throw new Violation("a change stream begins with its position", url);
   replayedIndexes.set(database, Math.max(...events.map(({ index }) => index)));
