@@ -9,6 +9,9 @@
  * - All clients of rqlite's API share their counters, so these are read only after a write of the same request. `total_changes()` may
  *   leave out FTS5's own writes, and after a VACUUM, `last_insert_rowid()` also counts quolite's hidden tables.
  * - A change stream reports a schema change without the settings under which it ran, such as `legacy_alter_table`.
+ * - SQLite ends a `defer_foreign_keys` outside a transaction when it parses the schema, which our connections do at other times. It
+ *   is reliable only right before a BEGIN, or after one.
+ * - As in SQLite, the connection that drops `sqlite_stat1` keeps planning with those statistics, but here it also serves other clients.
  * - ANALYZE raises `schema_version`.
  * - A transaction without the write lock can conflict, also with the sweeps of named databases.
  * - With reserved row IDs, a skipped row can leave its ID unused, and the ID of a deleted last row may not be given again.

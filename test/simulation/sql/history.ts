@@ -34,6 +34,7 @@ export function drawHistory(seed: number): History {
     hasVirtualTables: rng.chance(0.5),
     hasTriggers: rng.chance(0.6),
     hasStatistics: rng.chance(0.5) && !features.includes("maintenance"),
+    dropsStatistics: seed % 2 === 0,
     optimizes: features.includes("maintenance"),
     isReplayed: features.includes("change recording"),
     leavesIdsToSqlite: !features.includes("parallel transactions"),

@@ -20,6 +20,8 @@ export interface Vocabulary {
   readonly hasVirtualTables: boolean;
   readonly hasTriggers: boolean;
   readonly hasStatistics: boolean;
+  /** True if the statistics are sometimes dropped. Query plans then avoid the columns that have any. */
+  readonly dropsStatistics: boolean;
   /** Whether `PRAGMA optimize` occurs, whose effect depends on what the connection has done before. */
   readonly optimizes: boolean;
   /** True if a subscriber replays the schema changes. */
@@ -73,9 +75,10 @@ export class Statements {
   }
 
   /** Returns a setting, which lasts until the end of its request or stream. */
-  setting(): string {
+  setting(): string[] {
     const legacy = this.#vocabulary.isReplayed ? [] : ["legacy_alter_table"];
-    return `PRAGMA ${this.#rng.pick(["defer_foreign_keys", "recursive_triggers", "case_sensitive_like", ...legacy])} = ON`;
+    const name = this.#rng.pick(["defer_foreign_keys", "recursive_triggers", "case_sensitive_like", ...legacy]);
+    return [`PRAGMA ${name} = ON`, ...(name === "defer_foreign_keys" ? ["BEGIN"] : [])];
   }
 
   /** Returns a write that is followed by a read of the connection's counters. */
@@ -188,6 +191,7 @@ export class Statements {
   read(): string {
     if (this.#rng.chance(0.75)) return this.query();
     const { table, view, column } = this.#names();
+    const condition = this.#vocabulary.dropsStatistics ? "id = 1" : "a = 1 AND c = 'p'";
     return this.#rng.pick([
       schemaQuery,
       "PRAGMA user_version",
@@ -195,7 +199,7 @@ export class Statements {
       `PRAGMA table_xinfo(${this.#rng.pick([table, view])})`,
       `SELECT name FROM pragma_index_list('${table}')`,
       `SELECT * FROM ${table} WHERE 0`,
-      ...(this.#vocabulary.hasStatistics ? [`EXPLAIN QUERY PLAN SELECT * FROM ${table} WHERE a = 1 AND c = 'p'`] : []),
+      ...(this.#vocabulary.hasStatistics ? [`EXPLAIN QUERY PLAN SELECT * FROM ${table} WHERE ${condition}`] : []),
       `EXPLAIN QUERY PLAN UPDATE ${table} SET ${column} = 1 WHERE id = 1`,
     ]);
   }
@@ -217,12 +221,19 @@ export class Statements {
 
   #schemaChange(): string[] {
     const rng = this.#rng;
-    const { hasVirtualTables, hasTriggers, hasStatistics } = this.#vocabulary;
+    const { hasVirtualTables, hasTriggers, hasStatistics, dropsStatistics } = this.#vocabulary;
     const { table, source, view, index, column, otherColumn, id } = this.#names();
     if (hasVirtualTables && rng.chance(0.12)) return [this.#virtualChange()];
     if (hasTriggers && rng.chance(0.15)) return [this.#triggerChange()];
     if (hasStatistics && rng.chance(0.1))
-      return [rng.pick(["ANALYZE", "ANALYZE", `ANALYZE ${table}`, "DROP TABLE sqlite_stat1"])];
+      return [
+        rng.pick([
+          "ANALYZE",
+          "ANALYZE",
+          `ANALYZE ${table}`,
+          dropsStatistics ? "DROP TABLE sqlite_stat1" : "ANALYZE main",
+        ]),
+      ];
     const added = rng.pick(["", ` DEFAULT ${id}`, " DEFAULT 1 CHECK(id < 3)", " AS (id + 1)", ` REFERENCES ${source}`]);
     const key = rng.pick([`(${column})`, `(${column}, ${otherColumn})`, `(${column}) WHERE ${otherColumn} = 'p'`]);
     return rng.pick<string[]>([
