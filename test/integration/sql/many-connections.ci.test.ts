@@ -246,6 +246,16 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     });
   });
 
+  test("a table whose creation has conflicted doesn't stand for the table that has taken its page", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await db.exec(people);
+    await stream(temporary, "BEGIN CONCURRENT", "CREATE TABLE lost(id)");
+    await db.exec("CREATE TABLE other(id)");
+    await expect(stream("COMMIT")).rejects.toThrow("database is locked");
+    await expect(stream("INSERT INTO lost VALUES(1)")).rejects.toThrow("no such table: lost");
+  });
+
   test("a parallel transaction reports the errors of an insert's rows in their order", async () => {
     const { db, newStream } = await start(name);
     await db.exec("CREATE TABLE item(id INTEGER PRIMARY KEY); INSERT INTO item VALUES(1)");
