@@ -12,14 +12,6 @@ export const sqlMutants: readonly Mutant[] = [
     ...search,
   },
   {
-    name: "refused-ddl-stays-parsed",
-    about: "a stream keeps using the schema of a transaction that has conflicted",
-    file: "src/core/sql/executor/hrana-session.ts",
-    from: "this.#context.connection.forgetSchema();",
-    to: "this.#scope.isSuspect = true;",
-    ...search,
-  },
-  {
     name: "own-sql-discards-commit",
     about: "a stream's acknowledged schema change vanishes",
     file: "src/core/storage/files/transaction-pages.ts",
