@@ -183,7 +183,7 @@ export interface Config {
   readonly changeBytesMax: number;
   readonly unsentChangeBytesMax: number;
 
-  /** Intervals between runs of `VACUUM` and of `PRAGMA optimize`; 0: never. */
+  /** Intervals between runs of `VACUUM` and of the automatic analysis; 0: never. */
   readonly autoVacuumIntervalMs: number;
   readonly autoOptimizeIntervalMs: number;
 

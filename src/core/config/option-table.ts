@@ -211,7 +211,7 @@ const storage = {
   }),
   "auto-optimize-int": duration(
     86_400n * second,
-    "How often the leader runs PRAGMA optimize, also in named databases of 1 MiB or more; 0 = never.",
+    "How often the leader analyzes large tables, also in named databases of 1 MiB or more; 0 = never.",
   ),
   extensions: string(
     "",

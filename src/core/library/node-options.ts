@@ -50,7 +50,7 @@ export interface NodeOptions {
   readonly autoVacuumInt?: string | undefined;
   /** `-db-timeout`: Time limit for the SQL of a request that has no db_timeout; 0 = no limit. */
   readonly dbTimeout?: string | undefined;
-  /** `-auto-optimize-int`: How often the leader runs PRAGMA optimize, also in named databases of 1 MiB or more; 0 = never. */
+  /** `-auto-optimize-int`: How often the leader analyzes large tables, also in named databases of 1 MiB or more; 0 = never. */
   readonly autoOptimizeInt?: string | undefined;
   /** `-extensions`: SQL functions to add: crypto, regexp, stats, text, uuid, vector, or builtin for all. Must match on all nodes. */
   readonly extensions?: string | undefined;

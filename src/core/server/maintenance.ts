@@ -2,14 +2,12 @@ import { goDuration, present } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Metrics } from "../metrics/mod.ts";
 import { FileError, type Files, randomInteger, readText, replaceText } from "../ports/mod.ts";
-import { optimizeSql } from "../sql/request/mod.ts";
 import type { VacuumTimes } from "./handlers/mod.ts";
 import { type OptimizedNode, type OptimizerPorts, optimizeTenants } from "./tenant-optimizer.ts";
 
-/** A statement that runs at intervals (`-auto-vacuum-int`, `-auto-optimize-int`). */
+/** Work that runs at intervals (`-auto-vacuum-int`, `-auto-optimize-int`). */
 interface MaintenanceJob {
   readonly name: "vacuum" | "optimize";
-  readonly sql: string;
   readonly done: string;
   readonly counters: readonly [
     count: "num_auto_vacuums" | "num_auto_optimizes",
@@ -20,13 +18,11 @@ interface MaintenanceJob {
 
 const vacuum: MaintenanceJob = {
   name: "vacuum",
-  sql: "VACUUM",
   done: "vacuumed",
   counters: ["num_auto_vacuums", "num_auto_vacuums_failed", "auto_vacuum_duration"],
 };
 const optimize: MaintenanceJob = {
   name: "optimize",
-  sql: optimizeSql,
   done: "optimized",
   counters: ["num_auto_optimizes", "num_auto_optimizes_failed", "auto_optimize_duration"],
 };
@@ -34,6 +30,8 @@ const optimize: MaintenanceJob = {
 export interface MaintainedNode extends OptimizedNode {
   /** Index of the last log entry. */
   readonly lastIndex: number;
+  /** Returns the error, or null. */
+  vacuum(): Promise<string | null>;
 }
 
 /** Times of a job, in Unix time. */
@@ -58,7 +56,7 @@ const checkMsMin = 250;
 const slack = 0.1;
 
 /**
- * Runs `VACUUM` and `PRAGMA optimize` periodically. Only the leader runs them, since the changed pages are replicated; followers just start
+ * Runs `VACUUM` and `refreshStatistics` periodically. Only the leader runs them, since the changed pages are replicated; followers just start
  * their next interval. A due job waits a limited time for writes to pause. Intervals persist across restarts.
  */
 export class Maintenance {
@@ -130,7 +128,7 @@ export class Maintenance {
     const { clock, log } = this.#ports;
     const [count, failed, durationMs] = job.counters;
     const beganMs = clock.monotonicMs();
-    const fault = await this.#node.run(job.sql);
+    const fault = await this.#node[job.name]();
     const tookMs = clock.monotonicMs() - beganMs;
     if (fault === null) {
       this.#store[count]++;

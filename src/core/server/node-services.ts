@@ -19,16 +19,8 @@ import { SharedSettings } from "../cluster/settings/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
-import {
-  ActivityMonitor,
-  type ClusterOperations,
-  IdempotentWrites,
-  LocalOperations,
-  localSql,
-} from "../requests/local/mod.ts";
-import { housekeeper, internalOptions, type Service } from "../service/mod.ts";
-import { listedDatabase, listQuery } from "../sql/request/mod.ts";
-import { liftedTimeoutMs, plainOptions } from "../sql/results/mod.ts";
+import { ActivityMonitor, type ClusterOperations, IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
+import { housekeeper, type Service } from "../service/mod.ts";
 import type { DifferenceScope } from "../storage/work/mod.ts";
 import { MeasuredMemory } from "../storage/work/mod.ts";
 import { isLoopback } from "./bound-address.ts";
@@ -42,7 +34,8 @@ import {
   Subscriptions,
 } from "./handlers/mod.ts";
 import { Leases } from "./leases/mod.ts";
-import { type MaintainedNode, Maintenance } from "./maintenance.ts";
+import { maintained } from "./maintained-node.ts";
+import { Maintenance } from "./maintenance.ts";
 import { warnOfLoadedTokens } from "./missing-key.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
 import { Tokens } from "./tokens/mod.ts";
@@ -240,32 +233,6 @@ export class NodeServices {
     );
     this.reaper = new MemberReaper(this, config, raft.tickMs, { timers, log, signal: stopping });
   }
-}
-
-/** Adapts the node to the interface that `Maintenance` needs. */
-function maintained(host: NodeHost, local: LocalOperations, signal: AbortSignal): MaintainedNode {
-  const caller = { ...housekeeper, isClosed: () => signal.aborted };
-  return {
-    get isLeader() {
-      return host.isOpen && host.cluster.role === "leader";
-    },
-    get lastIndex() {
-      return host.node.lastIndex;
-    },
-    databasesAfter: async (after) => {
-      const page = await localSql(local, caller).query(
-        [listQuery({ prefix: "", after, limit: 1_000 })],
-        internalOptions("weak"),
-      );
-      return page.ok ? page.value.map(listedDatabase) : [];
-    },
-    run: async (sql, database) => {
-      // `-db-timeout` is not meant for a VACUUM. A tenant keeps its limits, because others wait for it.
-      const own = database === undefined ? { dbTimeoutMs: liftedTimeoutMs } : { database, isConfined: true };
-      const end = await localSql(local, caller).execute(sql, internalOptions("weak", { ...plainOptions, ...own }));
-      return end.ok ? null : "message" in end.error ? end.error.message : "not leader";
-    },
-  };
 }
 
 function differenceScopeOf({ states }: CommonAbility): DifferenceScope {

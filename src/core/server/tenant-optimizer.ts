@@ -1,14 +1,14 @@
 import { goDuration } from "../base/mod.ts";
 import type { Metrics } from "../metrics/mod.ts";
 import { type Clock, type Entropy, type Logger, randomInteger, type Timers } from "../ports/mod.ts";
-import { optimizedBytesMin, optimizeSql } from "../sql/request/mod.ts";
+import { optimizedBytesMin } from "../sql/request/mod.ts";
 
 export interface OptimizedNode {
   readonly isLeader: boolean;
   /** Returns the next named databases in the order of their names, or none at the end. */
   databasesAfter(name: string): Promise<readonly { readonly name: string; readonly bytes: number }[]>;
-  /** Runs a write in the default or a named database. Returns the error, or null. */
-  run(sql: string, database?: string): Promise<string | null>;
+  /** Refreshes the statistics of the default or a named database. Returns the error, or null. */
+  optimize(database?: string): Promise<string | null>;
 }
 
 export interface OptimizerPorts {
@@ -41,7 +41,7 @@ export async function optimizeTenants(
   for (const name of [...names.slice(start), ...names.slice(0, start)]) {
     if (!node.isLeader || signal.aborted) break;
     const beganMs = clock.monotonicMs();
-    const fault = await node.run(optimizeSql, name);
+    const fault = await node.optimize(name);
     if (fault === null) optimized++;
     else {
       store.num_auto_optimizes_failed++;

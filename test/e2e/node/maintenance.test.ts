@@ -42,8 +42,8 @@ test("-auto-vacuum-int and -auto-optimize-int vacuum and analyze the database pe
   await post(url, "/db/execute", [
     "CREATE TABLE t (a INTEGER PRIMARY KEY, b)",
     "CREATE INDEX t_b ON t(b)",
-    "WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < 1000) INSERT INTO t SELECT i, randomblob(1000) FROM r",
-    "DELETE FROM t WHERE a > 10",
+    "WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < 20000) INSERT INTO t SELECT i, randomblob(50) FROM r",
+    "DELETE FROM t WHERE a > 10000",
   ]);
   await eventually(async () => {
     const answer = await post(url, "/db/query", ["PRAGMA freelist_count", "SELECT count(*) FROM sqlite_stat1"]);

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { workspace } from "../../support/node-fixture.ts";
@@ -51,13 +52,73 @@ test("an analysis in the middle of a transaction keeps its full-text changes", a
   expect(await db.query("PRAGMA integrity_check")).toEqual([{ integrity_check: "ok" }]);
 });
 
-test("the leader optimizes large named databases, and leaves small ones alone", async () => {
+const padding = "CREATE TABLE padding AS SELECT zeroblob(1100000)";
+const table = (name: string, rows: number) =>
+  `CREATE TABLE ${name}(v UNIQUE); ${series(rows)} INSERT INTO ${name} SELECT i FROM s`;
+const analyzedTables = async (db: Pick<Database, "query">) =>
+  (await db.query("SELECT DISTINCT tbl FROM sqlite_stat1 ORDER BY 1")).map(({ tbl }) => tbl);
+
+/** Opens a node that optimizes all the time. `pass` resolves after a whole pass that began after the call. */
+async function optimizing() {
   const lines: string[] = [];
-  const node = await opened({ autoOptimizeInt: "300ms", log: (line: string) => lines.push(line) });
-  const padding = "CREATE TABLE padding AS SELECT zeroblob(1100000)";
-  await (await node.databases.create("small")).exec(jobs);
-  await (await node.databases.create("large")).exec(`${jobs}; ${padding}`);
-  await expect.poll(() => lines.join(), { timeout: 30_000 }).toContain("1 of 1 large named databases optimized");
-  expect(await node.database("large").query("SELECT * FROM sqlite_stat1 WHERE tbl = 'jobs'")).toHaveLength(2);
-  await expect(node.database("small").query("SELECT * FROM sqlite_stat1")).rejects.toThrow("no such table");
+  const node = await opened({ autoOptimizeInt: "100ms", log: (line: string) => lines.push(line) });
+  const pass = async () => {
+    lines.length = 0;
+    const passCount = () => lines.filter((line) => line.includes("1 of 1 large named databases optimized")).length;
+    await expect.poll(passCount, { timeout: 30_000 }).toBeGreaterThan(1);
+    expect(lines.join()).not.toContain("could not");
+  };
+  return { node, pass, databases: [node, await node.databases.create("large")] };
+}
+
+test("the leader analyzes only tables with 10,000 rows, and writes nothing to a database without one", async () => {
+  const { node, pass, databases } = await optimizing();
+  const smallTables = Array.from({ length: 60 }, (_, at) => table(`t${at}`, 1)).join(";");
+  for (const db of databases) await db.exec(`${jobs}; ${padding}; ${table(`"it's ""1"""`, 9999)}; ${smallTables}`);
+  const small = await node.databases.create("small");
+  await small.exec(table("t", 10_000));
+  const lastIndex = async () =>
+    (await node.fetch(new Request("http://node/status?key=store.raft.last_log_index"))).json();
+  const expectNoWrite = async () => {
+    const before = await lastIndex();
+    await pass();
+    expect((await lastIndex()) - before).toBe(0);
+  };
+  await expectNoWrite();
+  for (const db of [small, ...databases]) await expect(analyzedTables(db)).rejects.toThrow("no such table");
+  for (const db of databases)
+    await db.exec(`INSERT INTO "it's ""1""" VALUES(0); CREATE INDEX none ON "it's ""1"""(v) WHERE v < 0;
+      ${series(10_000)} INSERT INTO notes SELECT 'tea' FROM s`);
+  await pass();
+  for (const db of databases) expect(await analyzedTables(db)).toEqual([`it's "1"`, "notes_content", "notes_docsize"]);
+  await expectNoWrite();
+});
+
+test("the statistics of a small table stay until its size has changed tenfold", async () => {
+  const { pass, databases } = await optimizing();
+  for (const db of databases) {
+    await db.exec(`${table("kept", 50)}; ${table("grown", 1)}; ${table("emptied", 20_000)}; ANALYZE; ${padding}`);
+    await db.exec(
+      `CREATE INDEX later ON kept(-v); DELETE FROM emptied; ${series(5000)} INSERT INTO grown SELECT -i FROM s`,
+    );
+  }
+  await pass();
+  for (const db of databases) {
+    expect(await analyzedTables(db)).toEqual(["kept"]);
+    const plan = "EXPLAIN QUERY PLAN SELECT * FROM grown WHERE rowid IN (4, 5, 6)";
+    const plans = [await db.query(plan), (await db.batch([plan]))[0]?.rows];
+    expect(plans).toMatchObject(Array(2).fill([{ detail: expect.stringContaining("SEARCH") }]));
+  }
+});
+
+test("the manual's migration step removes the statistics of small tables", async () => {
+  const [step = ""] = /ANALYZE sqlite_schema;[^`]+/.exec(readFileSync("docs/sizing.md", "utf8")) ?? [];
+  const node = await opened();
+  const analyzed = await node.databases.create("analyzed");
+  await node.databases.create("plain");
+  const first = `${table("small", 1)}; ${table("large", 10_000)}`;
+  await node.databases.migrate([first]);
+  await analyzed.exec("PRAGMA optimize=0x10012");
+  expect((await node.databases.migrate([first, step])).failed).toEqual(new Map());
+  expect(await analyzedTables(analyzed)).toEqual(["large"]);
 });

@@ -22,6 +22,10 @@ class Simulation extends Loopback {
   start(files: FaultyFiles, ...flags: readonly string[]): { readonly maintenance: Maintenance; stop(): void } {
     const stop = new AbortController();
     const harness = this;
+    const run = async (job: string) => {
+      this.done.push(`${job} @${Math.floor(this.nowMs / minuteMs)}`);
+      return this.fault;
+    };
     const node = {
       get isLeader() {
         return harness.isLeader;
@@ -30,10 +34,8 @@ class Simulation extends Loopback {
         return harness.isBusy ? ++harness.#lastIndex : harness.#lastIndex;
       },
       databasesAfter: async (after: string) => this.databases.filter(({ name }) => name > after).slice(0, 2),
-      run: async (sql: string, database?: string) => {
-        this.done.push(`${database ?? sql} @${Math.floor(this.nowMs / minuteMs)}`);
-        return this.fault;
-      },
+      vacuum: () => run("VACUUM"),
+      optimize: (database = "optimization") => run(database),
     };
     const log = { log: (_module: string, text: string) => this.log.push(text) };
     const entropy = { fill: (into: Uint8Array) => into.fill(0) };
@@ -67,7 +69,7 @@ test("the leader runs the automatic VACUUM on schedule, even across restarts", a
   expect(harness.start(files, ...hourly).maintenance.vacuums?.lastMs).toBeNull();
 });
 
-test("a scheduled PRAGMA optimize is briefly postponed during writes, and isn't retried early after a failure", async () => {
+test("a scheduled optimization is briefly postponed during writes, and isn't retried early after a failure", async () => {
   const harness = new Simulation();
   harness.isBusy = true;
   harness.fault = "no room for the log: ENOSPC";
@@ -75,7 +77,7 @@ test("a scheduled PRAGMA optimize is briefly postponed during writes, and isn't 
   await harness.run(61 * minuteMs);
   expect(harness.done).toEqual([]);
   await harness.run(60 * minuteMs);
-  expect(harness.done).toEqual(["PRAGMA optimize=0x10012 @66"]);
+  expect(harness.done).toEqual(["optimization @66"]);
   expect(harness.store).toMatchObject({ num_auto_optimizes: 0, num_auto_optimizes_failed: 1 });
 });
 
@@ -91,7 +93,7 @@ test("only the leader runs the automatic VACUUM", async () => {
   expect(harness.done).toHaveLength(1);
 });
 
-test("PRAGMA optimize reaches the large tenants on every page of the catalog, even if some fail", async () => {
+test("the optimization reaches the large tenants on every page of the catalog, even if some fail", async () => {
   const harness = new Simulation();
   harness.fault = "database or disk is full";
   harness.databases = [..."abcde"].map((name) => ({ name, bytes: "ae".includes(name) ? 2 ** 20 : 8192 }));

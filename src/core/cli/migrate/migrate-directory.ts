@@ -1,7 +1,7 @@
 import { messageOf } from "../../base/mod.ts";
 import type { Database, DatabaseError, MigrationProgress, RunnerOptions } from "../../client/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import { optimizedBytesMin, optimizeSql } from "../../sql/request/mod.ts";
+import { optimizedBytesMin, refreshStatistics } from "../../sql/request/mod.ts";
 import { DryRunReport } from "./dry-run.ts";
 import type { readDirectory } from "./step-files.ts";
 
@@ -83,10 +83,17 @@ export async function migrateDirectory(
 async function optimize(db: Database, prefix: string, names: ReadonlySet<string>): Promise<void> {
   try {
     for await (const { name, bytes } of db.databases.list({ prefix }))
-      if (names.has(name) && bytes >= optimizedBytesMin) await db.database(name).exec(optimizeSql);
+      if (names.has(name) && bytes >= optimizedBytesMin) await optimizeOne(db.database(name));
   } catch {
     // The migration has succeeded, and the leader's next periodic pass makes up for this.
   }
+}
+
+function optimizeOne(db: Pick<Database, "query" | "batch">): Promise<void> {
+  return refreshStatistics({
+    query: async (sql) => (await db.query(sql)).map(Object.values),
+    execute: async (statements) => (await db.batch(statements)).flatMap(({ rows }) => rows.map(Object.values)),
+  });
 }
 
 function summaryOfOne(from: number, to: number, pending: number, { dryRun, repair }: RunnerOptions): string {

@@ -63,7 +63,7 @@ export {
   leaseWaitMs,
   parseLeaseTerms,
 } from "./lease-request.ts";
-export { optimizedBytesMin, optimizeSql } from "./optimization.ts";
+export { type OptimizedDatabase, optimizedBytesMin, refreshStatistics } from "./optimization.ts";
 export {
   type ClientCommand,
   databaseCommandError,
