@@ -37,7 +37,8 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "sql/wasm": { modules: ["base"] },
   "sql/access": { modules: ["base", "sql/words"] },
-  "sql/sqlite": { modules: ["base", "sql/access", "sql/wasm", "sql/words"], types: ["ports"] },
+  "sql/placement": { modules: ["base/names"] },
+  "sql/sqlite": { modules: ["base", "sql/access", "sql/placement", "sql/wasm", "sql/words"], types: ["ports"] },
   loader: {
     modules: ["base", "sql/words", "sql/wasm", "sql/sqlite", "sql/extensions"],
     types: ["ports"],
@@ -92,7 +93,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "storage/databases": {
     modules: ["base", "sql/sqlite", "sql/request", "storage/files", "sql/results"],
-    types: ["sql/executor", "storage/pages"],
+    types: ["sql/executor", "sql/placement", "storage/pages"],
   },
   "storage/writer": {
     modules: [

@@ -16,9 +16,9 @@ export const databaseMutants: readonly Mutant[] = [
   {
     name: "switch-keeps-schema",
     about: "a database is used with the schema of its neighbour, which has the same version",
-    file: `${room}/named-connection.ts`,
-    from: "!schema.isIn(pages)) return false;",
-    to: "!schema.hasLayoutOf(pages)) return false;",
+    file: `${room}/schema-connection.ts`,
+    from: "target.schema?.equals(opened.schema) === true &&",
+    to: "target.schema?.version === opened.schema?.version &&",
     where: { ...alone, uses: ["named databases"] },
     seedsMax: 40,
   },

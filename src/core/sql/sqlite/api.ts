@@ -1,4 +1,5 @@
 import type { DatabaseIdentity, Hasher, Outcome, TableRules } from "../../base/mod.ts";
+import type { Placement } from "../placement/mod.ts";
 import type { StatementKind } from "../words/mod.ts";
 
 /**
@@ -244,7 +245,7 @@ export interface SqlConnection {
   setTableRules(rules: TableRules | undefined): void;
   readonly rowIds: RowIds;
   /** Whatever was derived from the schema is valid only while `generation` stays the same. See `ParsedSchema`. */
-  readonly schema: { readonly generation: number };
+  readonly schema: { readonly generation: number; relocate(from: Placement, to: Placement): boolean };
   /** `isForbidden` makes the prepared statement fail if it starts an ANALYZE while it runs, as `PRAGMA optimize` may. */
   readonly analyses: { isForbidden: boolean };
   readonly hasher: Hasher;
@@ -326,7 +327,7 @@ export interface SqlConnection {
   readonly writesTemporary: boolean;
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
-  /** For a named database: false if the parsed schema has only the stored statistics, and no content that a virtual table has read. */
+  /** For a named database: false if the parsed schema has only the stored statistics, and no content that a built-in virtual table has read. */
   readonly mayHoldContent: boolean;
   /**
    * Frees memory before an idle time, and returns about how much the connection still holds. It keeps the parsed schema, and also

@@ -298,14 +298,14 @@ export class Connection implements NativeConnection {
   /** Returns null if they are unknown. */
   #indexedLiterals(): IndexedLiterals | null {
     if (this.attached.size > 0) return null;
-    if (this.#indexed?.generation === this.schema.generation) return this.#indexed.literals;
+    if (this.#indexed?.generation === this.schema.definitionGeneration) return this.#indexed.literals;
     if (!this.schema.load().ok) return null;
     const literals = new IndexedLiterals();
     // If the search could be interrupted, every read would begin it again.
     const { ok } = this.uninterrupted(() =>
       this.read(indexTexts, (row) => literals.add(row.columnNumber(0), row.columnBytes(1))),
     );
-    this.#indexed = ok ? { generation: this.schema.generation, literals } : null;
+    this.#indexed = ok ? { generation: this.schema.definitionGeneration, literals } : null;
     return ok ? literals : null;
   }
 
@@ -521,7 +521,7 @@ export class Connection implements NativeConnection {
   }
 
   get mayHoldContent(): boolean {
-    return this.authorizer.mayHaveLoaded || this.hasCompiledExtensions;
+    return this.authorizer.mayHaveLoaded;
   }
 
   shrink(bytesMax: number): number {
@@ -529,7 +529,7 @@ export class Connection implements NativeConnection {
     this.#window.free();
     if (use.cacheBytes() > idleCacheBytes) this.run("PRAGMA shrink_memory");
     const schemaMemory = this.#schemaMemory;
-    const isMeasured = schemaMemory.update(use, this.schema.generation, this.#cache.addedCount);
+    const isMeasured = schemaMemory.update(use, this.schema.definitionGeneration, this.#cache.addedCount);
     const evicted = isMeasured && schemaMemory.bytes > bytesMax ? this.#cache.trim(0) : [];
     for (const statement of evicted) this.#finalize(statement);
     if (evicted.length > 0) schemaMemory.measure(use);

@@ -10,9 +10,10 @@
  * - right after anything that may have undone the connection's own change, while that number is still unused (`mayHaveRolledBack`).
  *
  * Numbers mean nothing if the pages don't continue the history that SQLite has seen: in another database, after a load, or after a commit
- * that the cluster has refused. Whoever shows such pages must compare the schema's bytes, or call `forget`.
+ * that the cluster has refused. Whoever shows such pages must compare the schema's bytes, and call `relocate` or `forget` if they differ.
  */
 import type { Outcome } from "../../base/mod.ts";
+import { ParsedTrees, type Placement } from "../placement/mod.ts";
 import { quotedName, WordReader } from "../words/mod.ts";
 import type { SnapshotStore, SqlConnection, SqlError } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
@@ -51,6 +52,9 @@ export class ParsedSchema {
   #generation = 0;
   /** SQLite's version and count of resets for each database, as of `#generation`. */
   readonly #marks: number[] = [];
+  #relocationCount = 0;
+  /** The result of the last search for the trees, and the `definitionGeneration` for which it holds. */
+  #located: { readonly generation: number; readonly trees: ParsedTrees | null } | null = null;
 
   constructor(owner: Owner, pages: Pick<SnapshotStore, "view">) {
     this.#owner = owner;
@@ -74,6 +78,11 @@ export class ParsedSchema {
     if (isSame) return this.#generation;
     marks.length = 2 * count;
     return ++this.#generation;
+  }
+
+  /** Like `generation`, for what doesn't depend on root pages or statistics. */
+  get definitionGeneration(): number {
+    return this.generation - this.#relocationCount;
   }
 
   /** Changes whenever SQLite has freed a parsed schema. */
@@ -119,6 +128,25 @@ export class ParsedSchema {
   /** Makes SQLite read the schema again, even if its version is the same. */
   forget(): void {
     this.#owner.mustRun(reset);
+  }
+
+  /**
+   * Turns the parsed schema of one database into that of another with the same definitions. Returns false, and changes nothing, if that
+   * is not possible. No transaction may be open.
+   */
+  relocate(from: Placement, to: Placement): boolean {
+    const { heap, isAborted } = this.#owner;
+    const schema = this.#schemaOf(0);
+    if (isAborted || this.firstTableOf(0) === 0 || heap.word(schema + at.version) !== from.version) return false;
+    const generation = this.definitionGeneration;
+    if (this.#located?.generation !== generation)
+      this.#located = { generation, trees: ParsedTrees.find(heap, this.firstTableOf(0), from) };
+    if (this.#located.trees?.write(to) !== true) return false;
+    heap.setWord(schema + at.version, to.version);
+    // SQLite prepares a statement again if this count has changed, just as if it had parsed the schema anew.
+    heap.setWord(schema + at.resets, heap.word(schema + at.resets) + 1);
+    this.#relocationCount = this.generation - generation;
+    return true;
   }
 
   /** Counts `main`, `temp` and the attached databases. */

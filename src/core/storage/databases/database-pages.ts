@@ -27,8 +27,6 @@ export class DatabasePages implements TransactionStore {
   readonly view = 0;
   /** Numbers of the pages that were changed since the last `show`. */
   readonly written = new Set<number>();
-  /** Copies of pages that were read since the last `show`, so that SQLite need not look them up again. */
-  copies: ReadonlyMap<number, Uint8Array> | null = null;
   #rows: DatabaseRows;
   #database: StoredDatabase;
   #firstPage: Uint8Array;
@@ -74,7 +72,6 @@ export class DatabasePages implements TransactionStore {
     this.#rows = rows;
     this.#database = database;
     this.written.clear();
-    this.copies = null;
     this.#firstPage = this.#rows.firstPage(database, this.#firstPage);
     this.pageCount = pageCountIn(this.#firstPage);
     this.#isOutdated = true;
@@ -91,8 +88,7 @@ export class DatabasePages implements TransactionStore {
   release(): void {}
 
   readPage(pgno: number, into: Uint8Array): void {
-    const copy = pgno === 1 ? this.#firstPage : this.copies?.get(pgno);
-    if (copy !== undefined) into.set(copy);
+    if (pgno === 1) into.set(this.#firstPage);
     else if (!this.#readInScan(pgno, into)) this.#rows.read(this.#database, pgno, into);
   }
 
@@ -114,7 +110,6 @@ export class DatabasePages implements TransactionStore {
   /** Also zeroes the unused bytes in `bytes`. */
   writePage(pgno: number, bytes: Uint8Array): boolean {
     if (pgno > this.#pagesMax) return false;
-    this.copies = null;
     this.#isOutdated = true;
     // SQLite writes page 1 in each transaction.
     if (pgno === 1 && equalBytes(bytes, this.#firstPage)) return true;

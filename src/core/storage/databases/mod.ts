@@ -14,6 +14,7 @@ export { DatabaseRows, orUnusable, pgnoMax, UnusableDatabase } from "./database-
 export { beginHiddenCopy, continueHiddenCopy, finishHiddenCopy } from "./hidden-copy.ts";
 export { attachedPages, NamedConnection, openOrUnusable, type ShownDatabase } from "./named-connection.ts";
 export { SchemaCache } from "./schema-cache.ts";
+export { SchemaPages } from "./schema-pages.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";
 export { copyTokens } from "./token-rows.ts";

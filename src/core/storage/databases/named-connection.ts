@@ -4,8 +4,10 @@ import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
 import { type ConnectionOptions, noCounters, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
-import type { SchemaCache, SchemaConnection } from "./schema-cache.ts";
-import { StoredSchema } from "./stored-schema.ts";
+import type { SchemaCache } from "./schema-cache.ts";
+import { fits, relocate, type SchemaConnection, type Target } from "./schema-connection.ts";
+import { SchemaPages } from "./schema-pages.ts";
+import { type Definitions, layoutOf, StoredSchema } from "./stored-schema.ts";
 
 /** A connection that is currently pointed at a database. */
 export interface ShownDatabase {
@@ -22,10 +24,20 @@ type Opener = (
 
 /** Small, because the default database's cache has the same pages, and this one only serves a single request. */
 const cacheBytes = 2 * 1024 * 1024;
+/** Limits the memory for the schemas that are remembered while the snapshot stays the same. */
+const foundBytesMax = { usual: 2 * 1024 * 1024, smallNode: 256 * 1024 } as const;
+
+/** The schemas that were found in one snapshot, by the IDs of their databases. */
+interface FoundSchemas {
+  readonly schemas: Map<number, StoredSchema>;
+  readonly definitions: Set<Definitions>;
+  bytes: number;
+}
 
 /**
  * Gives access to one named database at a time. Databases with identical schemas share a connection, with its parsed schema and
- * prepared statements. Connections with other schemas wait in the cache.
+ * prepared statements. Those that differ only in root pages and statistics share the parsed schema, but prepare their statements again.
+ * Connections with other schemas wait in the cache.
  */
 export class NamedConnection {
   readonly rows: DatabaseRows;
@@ -36,8 +48,8 @@ export class NamedConnection {
   #opened: SchemaConnection | null = null;
   /** The default database's stamp at the last `show`. */
   #stamp: number | null = null;
-  /** The IDs of the databases in which each schema was found at this stamp. Null until a stamp is shown for the second time. */
-  #verified: WeakMap<StoredSchema, Set<number>> | null = null;
+  /** Null until a stamp is shown for the second time. After a rollback or a restore, an ID and a schema version can mean another schema. */
+  #found: FoundSchemas | null = null;
 
   constructor(rows: DatabaseRows, open: Opener, cache: SchemaCache) {
     this.cache = cache;
@@ -53,8 +65,11 @@ export class NamedConnection {
     const database = this.rows.find(name, identity);
     if (database === null) return null;
     const stamp = below?.stamp ?? null;
-    this.#verified = stamp !== null && stamp === this.#stamp ? (this.#verified ?? new WeakMap()) : null;
-    if (this.#verified === null || name !== this.#opened?.user.name) this.#switch(name, database);
+    this.#found =
+      stamp !== null && stamp === this.#stamp
+        ? (this.#found ?? { schemas: new Map(), definitions: new Set(), bytes: 0 })
+        : null;
+    if (this.#found === null || name !== this.#opened?.user.name) this.#switch(name, database);
     this.#stamp = stamp;
     const { connection, runner } = present(this.#opened, "a database is shown");
     connection.settings.identity = database.identity;
@@ -80,9 +95,12 @@ export class NamedConnection {
     opened.connection.resetState();
     opened.pages.clearTrunks();
     const { schema, pages } = opened;
-    if (schema.wasChangedIn(pages)) opened.schema = this.#schemaOf(pages);
+    if (!(schema?.pgnos ?? [1]).some((pgno) => pages.written.has(pgno))) return;
+    opened.schema = this.#read(pages, opened);
+    opened.layout = layoutOf(pages);
     // SQLite keeps using the statistics of a dropped `sqlite_stat1`, and would apply them to other databases with this schema.
-    if (schema.hasStatistics && !opened.schema.hasStatistics) opened.connection.forgetSchema();
+    if (schema?.definitions.hasStatistics !== false && opened.schema?.definitions.hasStatistics !== true)
+      opened.connection.forgetSchema();
   }
 
   /** Leaves the cache as it is. If the connection has an open write transaction, the default database's transaction must be rolled back afterwards. */
@@ -94,67 +112,76 @@ export class NamedConnection {
   }
 
   #switch(name: string, database: StoredDatabase): void {
-    const { cache } = this;
     const current = this.#opened;
-    const fits = (opened: SchemaConnection): boolean => this.#fits(opened, name, database);
-    const isSameName = current?.user.name === name;
-    const found =
-      (isSameName ? null : cache.takeOwn(name, fits)) ??
-      (current !== null && fits(current) ? current : cache.takeShared(fits));
-    if (found !== null && !isSameName) found.isAdmitted = cache.canHold(found.schema);
-    const isOverwritten = found === null && (isSameName || current?.isAdmitted === false);
-    if (current === null || (found !== current && !isOverwritten)) {
-      // From here on, `close` reaches the connection if a damaged database throws.
-      this.#opened = found ?? cache.takeSpare();
-      if (current !== null) cache.park(current);
-    }
-    const opened = found ?? this.#parse(name, database);
+    const likely = current?.user.name === name ? current : (this.cache.own(name) ?? current);
+    likely?.pages.show(database, this.rows);
+    const pages = likely?.pages ?? new DatabasePages(this.rows, database);
+    const target = { name, database, schema: this.#schemaOf(database, pages, likely) };
+    const chosen = this.cache.choose(target, current);
+    // From here on, `close` reaches the connection if a damaged database throws.
+    this.#opened = chosen;
+    if (current !== null && current !== chosen) this.cache.park(current);
+    if (chosen !== likely) chosen?.pages.show(database, this.rows);
+    const opened = this.#adapt(chosen, target);
+    opened.schema = target.schema;
     opened.user.name = name;
     opened.user.attach = this.#attach;
     opened.database = database;
   }
 
-  /** Points a connection at the database, and returns whether its parsed schema is valid there. */
-  #fits(opened: SchemaConnection, name: string, database: StoredDatabase): boolean {
-    const { connection, schema, pages, user } = opened;
-    const { id, identity } = opened.database;
-    const isOther = name !== user.name || database.id !== id || database.identity !== identity;
-    // To find a view's columns, SQLite opens its virtual tables without telling the authorizer.
-    if (isOther && schema.hasOwnState && (connection.mayHoldContent || schema.hasViews)) return false;
-    pages.show(database, this.rows);
-    // Each snapshot is compared anew, because after a rollback or a restore, an ID and a schema version can mean another schema.
-    const ids = this.#verified?.get(schema);
-    if (ids?.has(database.id) !== true && !schema.isIn(pages)) return false;
-    this.#verified?.set(schema, (ids ?? new Set<number>()).add(database.id));
-    return true;
-  }
-
-  /** Makes the current connection parse the database's schema, or replaces it if it has another page layout. */
-  #parse(name: string, database: StoredDatabase): SchemaConnection {
-    let opened = this.#opened;
-    opened?.pages.show(database, this.rows);
-    if (opened?.schema.hasLayoutOf(opened.pages) === true) {
-      opened.schema = this.#schemaOf(opened.pages);
-      opened.connection.forgetSchema();
-    } else {
-      this.close();
-      opened = this.#opened = this.#openOn(name, database);
+  /** Returns a connection whose parsed schema is valid for the target. It is `chosen`, unless that has another page layout. */
+  #adapt(chosen: SchemaConnection | null, target: Target): SchemaConnection {
+    const { name, schema } = target;
+    if (chosen !== null && schema !== null && fits(chosen, target)) {
+      const isSameName = chosen.user.name === name;
+      if (!isSameName) chosen.isAdmitted = this.cache.canHold(schema);
+      const copied = chosen.copy?.schema ?? null;
+      // Equal schemas can lie on different pages, and tenants that alternate must not replace each other's copy.
+      if (isSameName ? schema !== copied : !schema.equals(copied)) chosen.copy = new SchemaPages(chosen.pages, schema);
+      return chosen;
     }
-    opened.pages.copies = opened.schema.pages;
-    opened.isAdmitted = this.cache.admits(name, opened.schema);
+    const opened = chosen !== null && relocate(chosen, target) ? chosen : this.#parse(chosen, target);
+    opened.copy = null;
+    opened.isAdmitted = this.cache.admits(name, schema);
     return opened;
   }
 
-  #openOn(name: string, database: StoredDatabase): SchemaConnection {
-    const pages = new DatabasePages(this.rows, database);
-    const schema = this.#schemaOf(pages);
-    const user = { name, attach: this.#attach };
-    const options = { cacheBytes, tenant: () => ({ name: user.name }), attach: (other: string) => user.attach(other) };
-    return { ...openOrUnusable(() => this.#open(pages, options)), pages, schema, user, database, isAdmitted: false };
+  #parse(chosen: SchemaConnection | null, target: Target): SchemaConnection {
+    if (chosen !== null && chosen.layout === layoutOf(chosen.pages)) {
+      chosen.connection.forgetSchema();
+      return chosen;
+    }
+    this.close();
+    this.#opened = this.#openOn(target);
+    return this.#opened;
   }
 
-  #schemaOf(pages: DatabasePages): StoredSchema {
-    return new StoredSchema(pages, this.cache.isOnSmallNode);
+  #openOn({ name, database, schema }: Target): SchemaConnection {
+    const pages = new DatabasePages(this.rows, database);
+    const user = { name, attach: this.#attach };
+    const options = { cacheBytes, tenant: () => ({ name: user.name }), attach: (other: string) => user.attach(other) };
+    const shown = openOrUnusable(() => this.#open(pages, options));
+    return { ...shown, pages, layout: layoutOf(pages), schema, copy: null, user, database, isAdmitted: false };
+  }
+
+  #schemaOf({ id }: StoredDatabase, pages: DatabasePages, likely: SchemaConnection | null): StoredSchema | null {
+    const found = this.#found;
+    const known = found?.schemas.get(id);
+    if (known !== undefined) return known;
+    const schema = this.#read(pages, likely);
+    const bytesMax = this.cache.isOnSmallNode ? foundBytesMax.smallNode : foundBytesMax.usual;
+    if (found === null || schema === null || found.bytes > bytesMax) return schema;
+    found.schemas.set(id, schema);
+    if (schema !== likely?.schema) found.bytes += schema.ownBytes;
+    if (!found.definitions.has(schema.definitions)) found.bytes += schema.definitions.bytes.length;
+    found.definitions.add(schema.definitions);
+    return schema;
+  }
+
+  /** `likely` is the connection that most probably has this schema already. */
+  #read(pages: DatabasePages, likely: SchemaConnection | null): StoredSchema | null {
+    if (likely?.copy?.areIn(pages) === true) return likely.copy.schema;
+    return StoredSchema.read(pages, this.cache.isOnSmallNode, this.cache.definitions(likely));
   }
 
   readonly #attach = (name: string): DatabasePages | string =>

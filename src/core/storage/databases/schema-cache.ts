@@ -1,21 +1,6 @@
-import type { StatementRunner } from "../../sql/executor/mod.ts";
-import type { SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
-import type { DatabasePages } from "./database-pages.ts";
-import type { StoredDatabase } from "./database-rows.ts";
-import type { StoredSchema } from "./stored-schema.ts";
-
-/** A connection to named databases, with the schema that it has parsed. */
-export interface SchemaConnection {
-  readonly connection: SqlConnection;
-  readonly runner: StatementRunner;
-  readonly pages: DatabasePages;
-  /** The name of the database that used it last, and the handler of its ATTACH. SQLite's callbacks read both. */
-  readonly user: { name: string; attach: (name: string) => DatabasePages | string };
-  database: StoredDatabase;
-  schema: StoredSchema;
-  /** False if the next database that needs a connection may overwrite the schema. */
-  isAdmitted: boolean;
-}
+import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import { fits, isRelated, type SchemaConnection, type Target } from "./schema-connection.ts";
+import type { Definitions, StoredSchema } from "./stored-schema.ts";
 
 interface Parked {
   readonly opened: SchemaConnection;
@@ -29,15 +14,13 @@ const connectionBytes = 96 * 1024;
 const fairCount = 64;
 /** A parsed schema takes about ten times its stored size, and one schema must not displace most others. */
 const storedShareMax = 1 / 40;
-/** How many of the latest connections a database without its own is compared with. A migration leaves two or three versions. */
-const sharedMax = 3;
 /** A full cache admits a database only if it returns within this many turns for each parked connection. Others would seldom get a hit. */
 const recentTurnsEach = 3;
 const missesMax = 4096;
 
 /**
- * Idle connections that keep their parsed schemas and prepared statements. Tenants that were migrated one by one need one each,
- * because their root pages differ. The cache only proposes connections: `NamedConnection` verifies each before it is used.
+ * Idle connections that keep their parsed schemas and prepared statements. Statements contain root pages and plans, so the busiest tenants
+ * keep a connection each if those differ. The others take turns on one connection.
  */
 export class SchemaCache {
   readonly isOnSmallNode: boolean;
@@ -49,7 +32,7 @@ export class SchemaCache {
   readonly #own = new Map<string, Parked>();
   /** Counts parkings and misses, to tell which of two databases was used later. */
   #turn = 0;
-  /** The turn at which each database's schema was last parsed. */
+  /** The turn at which each database's schema was last parsed or relocated. */
   readonly #misses = new Map<string, number>();
 
   constructor({ isOnSmallNode, schemaCacheBytes }: Pick<Sqlite, "isOnSmallNode" | "schemaCacheBytes">) {
@@ -57,28 +40,35 @@ export class SchemaCache {
     this.#bytesMax = schemaCacheBytes;
   }
 
-  /** Removes and returns the connection that this database used last, if it still `fits`. */
-  takeOwn(name: string, fits: (opened: SchemaConnection) => boolean): SchemaConnection | null {
-    const own = this.#own.get(name);
-    return own !== undefined && fits(own.opened) ? this.#take(own) : null;
+  /** Returns the parked connection that this database used last. */
+  own(name: string): SchemaConnection | null {
+    return this.#own.get(name)?.opened ?? null;
   }
 
-  /** Removes and returns a recent connection of another database that `fits`. */
-  takeShared(fits: (opened: SchemaConnection) => boolean): SchemaConnection | null {
-    return this.#take(this.#parked.slice(-sharedMax).findLast(({ opened }) => fits(opened)));
+  /** Yields the distinct definitions of `first` and of the parked connections. */
+  *definitions(first: SchemaConnection | null): Generator<Definitions> {
+    if (first?.schema) yield first.schema.definitions;
+    yield* new Set(this.#parked.flatMap(({ opened }) => opened.schema?.definitions ?? []));
   }
 
-  /** Removes and returns a connection whose schema may be overwritten. Returns null if there is room for a new one. */
-  takeSpare(): SchemaConnection | null {
-    const spare = this.#parked.find(({ opened }) => !opened.isAdmitted);
-    return this.#take(spare ?? (this.#isFull ? this.#parked[0] : undefined));
+  /** Returns the connection that serves the target at the least cost, and removes it from the cache. Null asks for a new one. */
+  choose(target: Target, current: SchemaConnection | null): SchemaConnection | null {
+    const isSameName = current?.user.name === target.name;
+    const own = isSameName ? undefined : this.#own.get(target.name);
+    if (own !== undefined && fits(own.opened, target)) return this.#take(own);
+    if (current !== null && fits(current, target)) return current;
+    const shared = this.#parked.findLast(({ opened }) => fits(opened, target));
+    if (shared !== undefined) return this.#take(shared);
+    const spare = isSameName || current?.isAdmitted === false ? current : null;
+    if (spare !== null && isRelated(spare, target)) return spare;
+    return this.#takeSpare((opened) => isRelated(opened, target)) ?? spare ?? this.#takeSpare(() => true);
   }
 
   /**
-   * Records that a database's schema has to be parsed, and returns whether it should then be kept. It must have been needed before,
+   * Records that a database's schema had to be parsed or relocated, and returns whether it should then be kept. It must have been needed before,
    * and in a full cache later than the schema that it displaces, so that a rotation over many tenants displaces none.
    */
-  admits(name: string, schema: StoredSchema): boolean {
+  admits(name: string, schema: StoredSchema | null): boolean {
     if (!this.canHold(schema)) return false;
     const previous = this.#misses.get(name) ?? -1;
     if (this.#misses.size === missesMax) this.#misses.clear();
@@ -87,8 +77,8 @@ export class SchemaCache {
     return previous > (this.#isFull ? recentTurn : 0);
   }
 
-  canHold(schema: StoredSchema): boolean {
-    return schema.sizeBytes <= this.#bytesMax * storedShareMax;
+  canHold(schema: StoredSchema | null): schema is StoredSchema {
+    return schema !== null && schema.pagesBytes <= this.#bytesMax * storedShareMax;
   }
 
   /** Keeps or closes a connection, which must have no open transaction. */
@@ -100,7 +90,7 @@ export class SchemaCache {
     }
     runner.shrink();
     const heldBytes = connection.shrink(this.#isFull ? this.#bytesMax / fairCount : this.#bytesMax / 4);
-    const bytes = connectionBytes + schema.sizeBytes + heldBytes;
+    const bytes = connectionBytes + schema.pagesBytes + schema.definitions.bytes.length + heldBytes;
     const parked = { opened, bytes, turn: ++this.#turn };
     this.#parked.push(parked);
     this.#own.set(opened.user.name, parked);
@@ -122,6 +112,12 @@ export class SchemaCache {
   /** Leaves room for the connection in use and the next one, so that parking seldom closes another. */
   get #isFull(): boolean {
     return this.#bytes + (3 * this.#bytes) / Math.max(1, this.#parked.length) > this.#bytesMax;
+  }
+
+  /** Removes and returns a suitable connection whose schema may be overwritten, if there is one. */
+  #takeSpare(isSuitable: (opened: SchemaConnection) => boolean): SchemaConnection | null {
+    const spare = this.#parked.find(({ opened }) => !opened.isAdmitted && isSuitable(opened));
+    return this.#take(spare ?? (this.#isFull ? this.#parked.find(({ opened }) => isSuitable(opened)) : undefined));
   }
 
   #take(parked: Parked | undefined): SchemaConnection | null {

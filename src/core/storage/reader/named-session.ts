@@ -2,7 +2,7 @@ import { equalBytes, type Hasher, type LogIndex, present, protocolTexts } from "
 import type { Failure } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { quotedName } from "../../sql/words/mod.ts";
-import { attachedPages, type DatabasePages, pagesOf, StoredSchema } from "../databases/mod.ts";
+import { attachedPages, type DatabasePages, pagesOf, SchemaPages, StoredSchema } from "../databases/mod.ts";
 import { changesFirstPage, hasOnlyNewSizes, type PendingPages, type PendingRows } from "../files/mod.ts";
 import type { PageChanges } from "../work/mod.ts";
 import type { RowCapture } from "../writer/mod.ts";
@@ -36,12 +36,12 @@ export class NamedSession {
   readonly #parts: NamedSessionParts;
   #attached: NamedSessionPages[] = [];
   #attachments = 0;
-  #connection: Pick<SqlConnection, "attached"> = { attached: new Map() };
+  #connection: Pick<SqlConnection, "attached" | "mayHoldContent"> = { attached: new Map(), mayHoldContent: false };
   #forgetSchema = (): void => undefined;
   /** Null after `close`. */
   #snapshot: SnapshotConnection | null;
   /** The schema of `main` as of the last time that SQLite had to forget it. Null before that. */
-  #schema: StoredSchema | null = null;
+  #schema: SchemaPages | null = null;
   /** Log index of the snapshot. Null once the snapshot must no longer be read. */
   #at: LogIndex | null;
   /** The attached databases that were covered when the session last acquired its locks. */
@@ -197,9 +197,10 @@ export class NamedSession {
     if (moves.every(({ keeps }) => keeps)) return null;
     // SQLite only compares schema version numbers, and a newly loaded database may have the same number. Comparing the schema through
     // `main` puts its pages into the read set, as parsing it would.
-    if (moves.length === 1 && this.#schema?.hasOwnState === false && this.#schema.isIn(this.main)) return null;
+    const mayHaveAnalyzed = this.#schema?.schema.definitions.hasStatistics === true && this.#connection.mayHoldContent;
+    if (moves.length === 1 && !mayHaveAnalyzed && this.#schema?.areIn(this.main) === true) return null;
     this.#forgetSchema();
-    this.#schema = moves[0] === undefined || !this.#parts.isKept ? null : new StoredSchema(moves[0].below);
+    this.#schema = moves[0] === undefined || !this.#parts.isKept ? null : comparablePages(moves[0].below);
     return null;
   }
 
@@ -230,4 +231,10 @@ function pagesIn(snapshot: SnapshotConnection, name: string, connections: Snapsh
     connections.give(snapshot);
     throw error;
   }
+}
+
+/** Returns null for a schema with virtual tables, which keep some of their content with the parsed schema. */
+function comparablePages(pages: DatabasePages): SchemaPages | null {
+  const schema = StoredSchema.read(pages, false);
+  return schema === null || schema.definitions.hasVirtualTables ? null : new SchemaPages(pages, schema);
 }

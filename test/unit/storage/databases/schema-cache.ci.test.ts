@@ -28,6 +28,7 @@ class Reader {
   readonly cache: SchemaCache;
   readonly engine: GroupEngine;
   parses = 0;
+  relocations = 0;
   opens = 0;
 
   constructor(engine: GroupEngine, schemaCacheBytes: number) {
@@ -39,6 +40,12 @@ class Reader {
       connection.forgetSchema = () => {
         this.parses++;
         forget();
+      };
+      const relocate = connection.schema.relocate.bind(connection.schema);
+      connection.schema.relocate = (from, to) => {
+        const isRelocated = relocate(from, to);
+        if (isRelocated) this.relocations++;
+        return isRelocated;
       };
       this.opens++;
       this.parses++;
@@ -53,11 +60,11 @@ class Reader {
     return textRows(present(shown, "the database exists").connection, sql);
   }
 
-  /** Returns how many schemas were parsed for a read of each tenant. */
+  /** Returns how many schemas were parsed or relocated for a read of each tenant. */
   visit(names: readonly string[]): number {
-    const before = this.parses;
+    const before = this.parses + this.relocations;
     for (const name of names) expect(this.rows(name, "SELECT count(*) FROM events").ok).toBe(true);
-    return this.parses - before;
+    return this.parses + this.relocations - before;
   }
 
   close(): void {
@@ -145,6 +152,63 @@ test("tenants in two versions of a schema share one connection for each", () => 
   const reader = new Reader(engine, 2 * mebibyte);
   expect([reader.visit(names), reader.visit(names), reader.opens]).toEqual([2, 0, 2]);
 });
+
+/** Objects of every kind, with a definition that needs overflow pages, and names in mixed case. */
+const laterObjects = `CREATE TABLE Orders(id INTEGER PRIMARY KEY AUTOINCREMENT, a, b, c, UNIQUE(a, id) /* ${"x".repeat(9000)} */);
+  CREATE INDEX By_b ON orders(b, c, a, a + 1, b + 1, c + 1, -a); CREATE INDEX rare ON orders(c) WHERE a = 1;
+  CREATE TABLE größen(id, a, b, c, PRIMARY KEY(a, id)) WITHOUT ROWID; CREATE INDEX by_c ON größen(c);
+  CREATE TABLE keyed(id TEXT PRIMARY KEY, a, b, c); CREATE TABLE heap(id, a, b, c); CREATE VIEW pairs AS SELECT * FROM orders JOIN keyed USING(id);
+  CREATE TRIGGER logged AFTER INSERT ON orders BEGIN INSERT INTO events VALUES(new.id); END; ANALYZE sqlite_schema`;
+const plannedQueries = [
+  "SELECT count(*) FROM pairs",
+  "SELECT count(*) FROM orders WHERE a = 1 AND b = 1 AND c = 1",
+  "SELECT count(*) FROM orders WHERE c = 1",
+  "SELECT sum(g.b) FROM größen g JOIN heap h ON h.c = g.c JOIN keyed k ON k.id = h.id || '' WHERE g.a = 0",
+].flatMap((sql) => [sql, `EXPLAIN QUERY PLAN ${sql}`]);
+
+/** Returns statements that give a tenant its own root pages, rows and statistics. */
+function ownHistory(rng: Rng): string[] {
+  const filled = ["orders", "größen", "keyed", "heap"].map((table) => {
+    const values = Array.from("abc", () => `i % ${rng.pick([1, 2, 7, 90])}`);
+    return `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT ${rng.below(rng.pick([3, 20, 1500]))})
+      INSERT INTO ${table} SELECT i, ${values} FROM s`;
+  });
+  const analyses = ["ANALYZE", "ANALYZE orders", "ANALYZE rare", "ANALYZE by_c", "PRAGMA optimize=0x10012", "SELECT 1"];
+  const padding = `CREATE TABLE events(v); INSERT INTO events VALUES(zeroblob(${rng.below(600_000)}))`;
+  return [padding, laterObjects, ...filled, rng.pick(analyses), rng.pick(analyses)];
+}
+
+test("tenants with their own root pages and statistics share one parsed schema, and keep their own rows and plans", () => {
+  const rng = new Rng(1, "placements");
+  const engine = newEngine();
+  const names = Array.from({ length: 6 * seeds }, (_, at) => `tenant${at}`);
+  engine.create(...names);
+  for (const name of names) expect(engine.in(name, ...ownHistory(rng))).not.toContain(`"error"`);
+  for (const name of names) engine.in(name, `INSERT INTO orders(a) VALUES('${name}')`);
+  const shared = new Reader(engine, 0);
+  for (const [at, name] of names.entries()) {
+    const fresh = new Reader(engine, 0);
+    for (const sql of plannedQueries)
+      expect(shared.rows(name, sql), sql).toEqual({ ...fresh.rows(name, sql), ok: true });
+    // A relocation first compares our estimates with those that SQLite has loaded.
+    fresh.visit([names.at(at - 1) ?? ""]);
+    expect([fresh.parses, fresh.relocations]).toEqual([1, 1]);
+    expect(fresh.rows(name, "SELECT max(a), (SELECT * FROM pragma_integrity_check) FROM orders")).toMatchObject({
+      value: [[name, "ok"]],
+    });
+  }
+  expect(shared.parses).toBe(1);
+});
+
+test.for(["'5 1 1 unordered'", "'5 1 1 sz=2'", "'5'", "'12345678901 1 1'", "NULL", "5"])(
+  "a tenant whose statistics were edited to %s has its schema parsed",
+  (stat) => {
+    const engine = searchingTenants();
+    engine.in("b", `UPDATE sqlite_stat1 SET stat = ${stat} WHERE idx = 'by_b'`);
+    const reader = new Reader(engine, 0);
+    expect([reader.visit([..."abab"]), reader.relocations]).toEqual([4, 0]);
+  },
+);
 
 test("tenants with equal schemas don't share the settings of an FTS5 table, even under a reused name", () => {
   const engine = newEngine();
