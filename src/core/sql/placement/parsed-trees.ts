@@ -46,6 +46,9 @@ interface Tree extends Estimated {
   readonly statisticsBit: number;
 }
 
+/** All connections can share these, because slots are assigned in the order of names. */
+const knownEstimates = new WeakMap<Placement, Int16Array | null>();
+
 /** The tables and indexes of a parsed schema. Valid until SQLite changes or frees that schema. */
 export class ParsedTrees implements EstimatedSchema {
   readonly tables = new Map<string, Estimated>();
@@ -54,7 +57,6 @@ export class ParsedTrees implements EstimatedSchema {
   readonly #memory: Memory;
   readonly #trees: Tree[] = [];
   readonly #rowOfRoot: ReadonlyMap<number, number>;
-  readonly #estimates = new WeakMap<Placement, Int16Array | null>();
 
   /** `firstEntry` begins the schema's hash of tables. Returns null unless the schema was parsed from this placement. */
   static find(memory: Memory, firstEntry: number, placement: Placement): ParsedTrees | null {
@@ -65,8 +67,8 @@ export class ParsedTrees implements EstimatedSchema {
   private constructor(memory: Memory, firstEntry: number, { roots }: Placement) {
     this.#memory = memory;
     this.#rowOfRoot = new Map(roots.flatMap((root, row) => (root === 0 ? [] : [[root, row] as const])));
-    for (let entry = firstEntry; entry !== 0; entry = memory.word(entry + inEntry.next))
-      this.#addTable(memory.word(entry + inEntry.table));
+    const tables = this.#list(firstEntry, inEntry.next).map((entry) => memory.word(entry + inEntry.table));
+    for (const [name, table] of this.#byName(tables, inTable.name)) this.#addTable(name, table);
   }
 
   /** Writes the root pages and the estimates. Returns false, and writes nothing, if only SQLite can interpret the statistics. */
@@ -97,17 +99,15 @@ export class ParsedTrees implements EstimatedSchema {
   }
 
   #estimatesOf(placement: Placement): Int16Array | null {
-    const known = this.#estimates.get(placement);
+    const known = knownEstimates.get(placement);
     if (known !== undefined) return known;
     const rows = placement.statisticsRows();
     const estimates = rows && rowEstimates(this, rows);
-    this.#estimates.set(placement, estimates);
+    knownEstimates.set(placement, estimates);
     return estimates;
   }
 
-  #addTable(pointer: number): void {
-    const memory = this.#memory;
-    const name = this.#nameAt(pointer + inTable.name);
+  #addTable(name: string, pointer: number): void {
     const table = this.#add({
       keyColumns: 0,
       rootAt: pointer + inTable.root,
@@ -116,11 +116,11 @@ export class ParsedTrees implements EstimatedSchema {
       statisticsBit: bits.tableHasStatistics,
     });
     this.tables.set(name, table);
-    for (let index = memory.word(pointer + inTable.indexes); index !== 0; index = memory.word(index + inIndex.next))
-      this.#addIndex(index, table, name);
+    const indexes = this.#list(this.#memory.word(pointer + inTable.indexes), inIndex.next);
+    for (const [indexName, index] of this.#byName(indexes, inIndex.name)) this.#addIndex(indexName, index, table, name);
   }
 
-  #addIndex(pointer: number, table: Estimated, tableName: string): void {
+  #addIndex(name: string, pointer: number, table: Estimated, tableName: string): void {
     const memory = this.#memory;
     const fields = new DataView(memory.bytes.buffer, pointer);
     const { slot, keyColumns } = this.#add({
@@ -132,18 +132,28 @@ export class ParsedTrees implements EstimatedSchema {
     });
     const isUnique = fields.getUint8(inIndex.onError) !== 0;
     const index = { slot, keyColumns, table, isUnique, isPartial: memory.word(pointer + inIndex.where) !== 0 };
-    this.indexes.set(this.#nameAt(pointer + inIndex.name), index);
+    this.indexes.set(name, index);
     if ((fields.getUint8(inIndex.flags) & bits.indexType) === bits.primaryKey) this.indexes.set(tableName, index);
   }
 
-  #add(addresses: Omit<Tree, "row" | "slot">): Tree {
-    const tree = { row: this.#rowOfRoot.get(this.#memory.word(addresses.rootAt)), slot: this.slotCount, ...addresses };
+  #add({ keyColumns, rootAt, countsAt, flagsAt, statisticsBit }: Omit<Tree, "row" | "slot">): Tree {
+    const row = this.#rowOfRoot.get(this.#memory.word(rootAt));
+    const tree = { row, slot: this.slotCount, keyColumns, rootAt, countsAt, flagsAt, statisticsBit };
     this.#trees.push(tree);
     this.slotCount += 2 + tree.keyColumns;
     return tree;
   }
 
-  #nameAt(field: number): string {
-    return foldCase(this.#memory.string(this.#memory.word(field)));
+  #list(first: number, nextOffset: number): readonly number[] {
+    const pointers: number[] = [];
+    for (let pointer = first; pointer !== 0; pointer = this.#memory.word(pointer + nextOffset)) pointers.push(pointer);
+    return pointers;
+  }
+
+  #byName(pointers: readonly number[], nameOffset: number): readonly (readonly [name: string, pointer: number])[] {
+    const memory = this.#memory;
+    return pointers
+      .map((pointer) => [foldCase(memory.string(memory.word(pointer + nameOffset))), pointer] as const)
+      .sort(([one], [other]) => (one < other ? -1 : 1));
   }
 }

@@ -4,6 +4,8 @@ import type { Definitions, StoredSchema } from "./stored-schema.ts";
 
 interface Parked {
   readonly opened: SchemaConnection;
+  /** The hash of its schema, kept here so that a search touches little memory. */
+  readonly hash: number;
   readonly bytes: number;
   readonly turn: number;
 }
@@ -57,7 +59,7 @@ export class SchemaCache {
     const own = isSameName ? undefined : this.#own.get(target.name);
     if (own !== undefined && fits(own.opened, target)) return this.#take(own);
     if (current !== null && fits(current, target)) return current;
-    const shared = this.#parked.findLast(({ opened }) => fits(opened, target));
+    const shared = this.#parked.findLast(({ opened, hash }) => hash === target.schema?.hash && fits(opened, target));
     if (shared !== undefined) return this.#take(shared);
     const spare = isSameName || current?.isAdmitted === false ? current : null;
     if (spare !== null && isRelated(spare, target)) return spare;
@@ -91,7 +93,7 @@ export class SchemaCache {
     runner.shrink();
     const heldBytes = connection.shrink(this.#isFull ? this.#bytesMax / fairCount : this.#bytesMax / 4);
     const bytes = connectionBytes + schema.pagesBytes + schema.definitions.bytes.length + heldBytes;
-    const parked = { opened, bytes, turn: ++this.#turn };
+    const parked = { opened, hash: schema.hash, bytes, turn: ++this.#turn };
     this.#parked.push(parked);
     this.#own.set(opened.user.name, parked);
     this.#bytes += bytes;

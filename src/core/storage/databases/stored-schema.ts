@@ -43,6 +43,8 @@ export class StoredSchema implements Placement {
   /** The pages that it was read from. */
   readonly pgnos: readonly number[];
   readonly pagesBytes: number;
+  /** Equal for equal schemas, and seldom for those with other root pages or statistics. */
+  readonly hash: number;
   /** The records of `sqlite_stat1`, one after another. */
   readonly #statistics: Uint8Array;
 
@@ -64,6 +66,10 @@ export class StoredSchema implements Placement {
     this.pgnos = pgnos;
     this.pagesBytes = pgnos.length * store.firstPage.length;
     this.#statistics = rows.take().slice();
+    let hash = this.version;
+    for (const root of this.roots) hash = (Math.imul(hash, 31) + root) | 0;
+    for (const byte of this.#statistics) hash = (Math.imul(hash, 31) + byte) | 0;
+    this.hash = hash;
   }
 
   /** About how much memory it takes besides its definitions, including the estimates that are derived from it. */
@@ -79,9 +85,8 @@ export class StoredSchema implements Placement {
   /** Whether SQLite would build the same parsed schema from both. */
   equals(other: StoredSchema | null): boolean {
     if (other === this) return true;
-    if (other?.version !== this.version) return false;
-    // The objects that were created last differ most often.
-    for (let row = this.roots.length - 1; row >= 0; row--) if (this.roots[row] !== other.roots[row]) return false;
+    if (other?.hash !== this.hash || other.version !== this.version) return false;
+    if (this.roots.some((root, row) => root !== other.roots[row])) return false;
     return equalBytes(this.#statistics, other.#statistics) && this.hasDefinitionsOf(other);
   }
 
@@ -101,13 +106,26 @@ export class StoredSchema implements Placement {
       at = fields.read(bytes, at, statisticsColumnCount);
       const table = textOf(0);
       const index = textOf(1);
-      const counts = textOf(2) ?? "";
-      const isNamed = table !== null && (index !== null || fields.types[1] === SerialType.null);
-      if (!isNamed || !plainCounts.test(counts)) return null;
-      rows.push({ table, index, counts: counts.split(" ").map(Number) });
+      const counts = countsIn(textOf(2) ?? "");
+      if (table === null || counts === null || (index === null && fields.types[1] !== SerialType.null)) return null;
+      rows.push({ table, index, counts });
     }
     return rows;
   }
+}
+
+/** Returns null unless the text has only numbers. Splitting it would take several times as long. */
+function countsIn(text: string): readonly number[] | null {
+  if (!plainCounts.test(text)) return null;
+  const counts: number[] = [];
+  let count = 0;
+  for (let at = 0; at < text.length; at++) {
+    const digit = text.charCodeAt(at) - 0x30;
+    if (digit < 0) counts.push(count);
+    count = digit < 0 ? 0 : 10 * count + digit;
+  }
+  counts.push(count);
+  return counts;
 }
 
 /** Holds the records that are being collected, unless they are larger. */
