@@ -9,7 +9,6 @@ import {
   isOfWrite,
   type KeyRecord,
   type LoggedReply,
-  loadMark,
   loadMarkKeyOf,
   noAnswer,
   ownerIn,
@@ -63,6 +62,12 @@ const earlyKeyOf = (loadMarkKey: bigint): bigint => loadMarkKey ^ 4n;
 const countBefore = (items: readonly Item[], position: number): number =>
   partitionPoint(0, items.length, (at) => present(items[at], "the place is in the list").position < position);
 
+function newestOf(items: readonly Item[]): KeyRecord | undefined {
+  let newest: KeyRecord | undefined;
+  for (const { record } of items) if (rankOf(record) > (newest === undefined ? 0 : rankOf(newest))) newest = record;
+  return newest;
+}
+
 /** The newest receipt of each automatic key in this node's log, and in the entries that checkpoints have replaced. */
 export class ReceiptCache {
   /** No receipt or load mark that was dropped came from a later entry, except those that `#trimmed` tells of. */
@@ -77,7 +82,7 @@ export class ReceiptCache {
   readonly #items = new Set<Item>();
   /** Each list is oldest first. A key has several items only if several databases have had its name. */
   readonly #byKey = new Map<bigint, Item[]>();
-  /** For each owner that has lost receipts ahead of older ones, the last entry that they came from. */
+  /** For each owner that has lost load marks, or receipts ahead of older ones, the last entry that they came from. */
   readonly #trimmed = new Map<number, LogIndex>();
   /** The receipts up to this entry are lost, or were restored. */
   #gapEnd = logIndex(0);
@@ -92,11 +97,6 @@ export class ReceiptCache {
     this.#bytesMax = bytesMax;
   }
 
-  /** The last entry from which any owner has lost a receipt ahead of older ones, or 0. */
-  get #trimmedIndex(): number {
-    return Math.max(0, ...this.#trimmed.values());
-  }
-
   /**
    * Finds a key's newest record in the database that now has this scope, including those from before a rename or copy. If that
    * takes more than `linksMax` links, forgets everything older.
@@ -107,18 +107,15 @@ export class ReceiptCache {
     for (let source = scope, end = Number.POSITIVE_INFINITY, links = 0; ; links++) {
       const [named, own] = [this.#byKey.get(source) ?? [], this.#byKey.get(key ^ scope ^ source) ?? []];
       const link = named[countBefore(named, end) - 1];
-      let newest: KeyRecord | undefined;
-      for (const { record } of own.slice(countBefore(own, link?.position ?? 0), countBefore(own, end)))
-        if (rankOf(record) > (newest === undefined ? 0 : rankOf(newest))) newest = record;
+      const newest = newestOf(own.slice(countBefore(own, link?.position ?? 0), countBefore(own, end)));
       // An owner loses its oldest receipts first, so only the steps before this one can have had a newer receipt.
       if (newest !== undefined) return { record: newest, forgottenIndex: trimmedIndex };
-      trimmedIndex = Math.max(trimmedIndex, Math.min(endIndex, this.#trimmed.get(ownerOf(source)) ?? 0));
-      if (link?.record.type !== "link" || link.record.source === source) break;
-      if (links === linksMax) {
-        this.#evict(Number.NEGATIVE_INFINITY, link.position);
-        break;
-      }
-      [source, end, endIndex] = [link.record.source, link.position, link.index];
+      const original = link?.record.type === "link" ? link.record.source : source;
+      const isInherited = link !== undefined && original !== source;
+      if (isInherited && links === linksMax) this.#evict(Number.NEGATIVE_INFINITY, link.position);
+      trimmedIndex = Math.max(trimmedIndex, this.#lastLoss(source, endIndex));
+      if (!isInherited || links === linksMax) break;
+      [source, end, endIndex] = [original, link.position, link.index];
     }
     return { record: undefined, forgottenIndex: Math.max(trimmedIndex, this.forgottenIndex) };
   }
@@ -145,28 +142,35 @@ export class ReceiptCache {
     return Math.max(...marks.map((mark) => (mark?.type === "load-mark" ? mark.index : 0)));
   }
 
-  /** Returns whether any load has reached the database with this scope, even before the first receipt. */
+  /** Returns whether any load may have reached the database with this scope, even before the first receipt. */
   wasLoaded(scope: bigint): boolean {
     const hasEarlyMark = (one: bigint): boolean =>
       this.lookUp(earlyKeyOf(loadMarkKeyOf(one)), one).record !== undefined;
-    return [0n, scope].some(hasEarlyMark) || this.lastLoad(scope) > 0;
+    const mayLackMark = this.lookUp(loadMarkKeyOf(scope), scope).forgottenIndex > this.forgottenIndex;
+    return mayLackMark || [0n, scope].some(hasEarlyMark) || this.lastLoad(scope) > 0;
   }
 
   /** Called for an entry that replaces all databases. The file may come from another cluster, and keys without a ticket don't tell. */
   replaced(index: LogIndex): void {
     if (index <= this.#gapEnd) return;
-    this.logged(loadMarkKeyOf(0n), index, loadMark);
+    this.#mark(loadMarkKeyOf(0n), index, 0);
     this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(this.#clock.nowMs() * 1000) - 1);
   }
 
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
-    const isEarlyMark = !this.hasReceipts && decodeKeyRecord(key, index, bytes).type === "load-mark";
-    this.#store(isEarlyMark ? earlyKeyOf(key) : key, index, bytes);
+    const record = decodeKeyRecord(key, index, bytes);
+    // A mark's key differs from its scope only in bits that `ownerOf` ignores.
+    if (record.type === "load-mark") this.#mark(key, index, ownerOf(key));
+    else this.#store(key, index, record, ownerIn(bytes));
   }
 
-  #store(key: bigint, index: LogIndex, bytes: Uint8Array): void {
+  #mark(key: bigint, index: LogIndex, owner: number): void {
+    this.#store(this.hasReceipts ? key : earlyKeyOf(key), index, { type: "load-mark", index }, owner);
+  }
+
+  #store(key: bigint, index: LogIndex, record: KeyRecord, owner: number): void {
     if (index <= this.#gapEnd) return;
-    const [record, addedMs] = [decodeKeyRecord(key, index, bytes), this.#clock.monotonicMs()];
+    const addedMs = this.#clock.monotonicMs();
     if (record.type === "load-mark") this.#evictedMs = addedMs;
     // A link affects only earlier records.
     if (record.type === "link" && this.#items.size === 0 && this.#trimmed.size === 0) return;
@@ -174,7 +178,7 @@ export class ReceiptCache {
     const last = this.#byKey.get(key)?.at(-1);
     // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
     if (last !== undefined && isOfWrite(record) && rankOf(record) > rankOf(last.record)) this.#drop(last);
-    this.#add({ key, owner: ownerIn(bytes), position: ++this.#addedCount, addedMs, index, record });
+    this.#add({ key, owner, position: ++this.#addedCount, addedMs, index, record });
     // A scan from the start of a Set has to skip its deleted slots, so evict in batches.
     if (this.#bytes <= this.#bytesMax && this.#addedCount % 1024 !== 0) return;
     this.#trimLargest();
@@ -203,7 +207,7 @@ export class ReceiptCache {
   save(index: LogIndex, erasure = 0): SavedReceipts {
     const items = [...this.#items].filter((item) => item.index <= index || isOfWrite(item.record));
     const numbered = (number: number): LoggedReply => ({ forwardId: BigInt(number), response: null });
-    const trimmedIndex = this.#trimmedIndex;
+    const trimmedIndex = [...this.#trimmed.values()].reduce((last, own) => Math.max(last, own), 0);
     let { forgottenSeq } = this;
     const replies = items.flatMap(({ key, owner, index: own, record }): LoggedReply[] => {
       const isSkipped = own <= trimmedIndex;
@@ -240,12 +244,17 @@ export class ReceiptCache {
     const ending = replies.splice(replies.findLastIndex(({ response }) => response !== null) + 1);
     const [forgotten, ...pairs] = ending.map(({ forwardId }) => logIndex(Number(forwardId)));
     for (let at = 1; at < pairs.length; at += 2) this.#trimmed.set(pairs[at - 1] ?? 0, pairs[at] ?? saved.index);
-    this.hasReceipts = this.#trimmed.size > 0;
+    this.hasReceipts = this.#trimmed.size > 0 && saved.forgottenSeq > 0;
     this.forgottenIndex = forgotten ?? logIndex(saved.forgottenSeq > 0 ? saved.index : 0);
     let index: LogIndex | null = null;
     for (const { forwardId, response } of replies) {
-      if (response !== null) this.#store(forwardId, index ?? saved.index, response.bytes);
-      index = response === null ? (index ?? logIndex(Number(forwardId))) : null;
+      if (response === null) {
+        index ??= logIndex(Number(forwardId));
+        continue;
+      }
+      index ??= saved.index;
+      this.#store(forwardId, index, decodeKeyRecord(forwardId, index, response.bytes), ownerIn(response.bytes));
+      index = null;
     }
     this.#gapEnd = saved.index;
   }
@@ -269,7 +278,7 @@ export class ReceiptCache {
       const ownedBytes = owned.get(item.owner) ?? 0;
       if (item.owner === 0 || ownedBytes <= keptBytes) continue;
       owned.set(item.owner, ownedBytes - bytesOf(item));
-      this.#trimmed.set(item.owner, logIndex(Math.max(this.#trimmed.get(item.owner) ?? 0, item.index)));
+      this.#noteLoss(item.owner, item.index);
       this.#trimmedMs = Math.max(this.#trimmedMs, item.addedMs);
       this.#forget(item);
     }
@@ -277,18 +286,28 @@ export class ReceiptCache {
 
   /** Evicts the oldest items. */
   #evict(expiredMs: number, throughPosition = 0): void {
-    const trimmedIndex = this.#trimmedIndex;
     for (const item of this.#items) {
       if (item.addedMs > expiredMs && item.position > throughPosition && this.#bytes <= 0.9 * this.#bytesMax) break;
-      // Without a link, a lookup no longer learns that the former name has lost receipts.
-      const lostIndex = item.record.type === "link" ? Math.min(item.index, trimmedIndex) : item.index;
-      this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, lostIndex));
+      const { key, owner, index, record } = item;
+      // Without its link, a lookup no longer learns what the former name has lost.
+      if (record.type === "link") this.#noteLoss(ownerOf(key), this.#lastLoss(record.source, index));
+      else if (record.type === "load-mark" && owner !== 0) this.#noteLoss(owner, index);
+      else this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, index));
       this.#evictedMs = Math.max(this.#evictedMs, item.addedMs);
       this.#forget(item);
     }
     const oldestIndex = this.#items.values().next().value?.index ?? Number.POSITIVE_INFINITY;
     for (const [owner, index] of this.#trimmed)
       if (index <= this.forgottenIndex && index < oldestIndex) this.#trimmed.delete(owner);
+  }
+
+  /** Returns the last entry through `endIndex` from which the owner of a scope may have lost an item, according to `#trimmed`. */
+  #lastLoss(scope: bigint, endIndex: number): number {
+    return Math.min(endIndex, this.#trimmed.get(ownerOf(scope)) ?? 0);
+  }
+
+  #noteLoss(owner: number, index: number): void {
+    if (index > (this.#trimmed.get(owner) ?? 0)) this.#trimmed.set(owner, logIndex(index));
   }
 
   #forget(item: Item): void {

@@ -36,7 +36,10 @@ export const isReceipt = (bytes: Uint8Array): boolean => bytes.length >= at.answ
  */
 export const ownerOf = (scope: bigint): number => 1 + (Number(scope >> 48n) % 0xffff);
 
-/** Returns 0 for a link, a load mark, and a receipt that a release up to 0.4.0 has written or saved. */
+/**
+ * Returns 0 for a link, and for a receipt that a release up to 0.4.0 has written or saved. A load mark has an owner only if it concerns a
+ * single database, and a release after 0.6.0 has saved it.
+ */
 export const ownerIn = (bytes: Uint8Array): number => (bytes[at.owner] ?? 0) | ((bytes[at.owner + 1] ?? 0) << 8);
 
 /** `seq` must not be null, which holds for automatic keys. */
@@ -74,7 +77,7 @@ export function encodeKeyRecord(record: KeyRecord, owner = 0): Uint8Array {
   const seq = rankOf(record);
   if (isOfWrite(record)) return encodeReceipt({ ...record, seq }, owner);
   const digest = record.type === "link" ? record.source : 0n;
-  return encodeReceipt({ seq, digest, failed: record.type === "load-mark", size: 0, answer: noAnswer });
+  return encodeReceipt({ seq, digest, failed: record.type === "load-mark", size: 0, answer: noAnswer }, owner);
 }
 
 /** `index` is that of the record's entry. The result shares no memory with `bytes`. */

@@ -290,3 +290,24 @@ test("a load's mark survives a restart although later receipts have replaced all
   log(cache, 1, 3, 11);
   expect(restarted(cache.save(logIndex(3)), 3).lastLoad(scopeOf("b"))).toBe(2);
 });
+
+test.each([
+  ["a", ["a", "copy"]],
+  ["", [""]],
+  [null, ["", "a", "b", "copy", "new"]],
+])("the evicted mark of a load into %j affects the databases %j", (loaded, affected) => {
+  for (const isRestarted of [false, true]) {
+    const cache = new ReceiptCache(clock, 4000);
+    if (loaded === null) cache.replaced(logIndex(5));
+    else cache.logged(loadMarkKeyOf(scopeOf(loaded)), logIndex(5), loadMark);
+    if (isRestarted) cache.restore(cache.save(logIndex(5)), logIndex(5), logIndex(5));
+    cache.logged(scopeOf("copy"), logIndex(6), encodeLink("a"));
+    for (let index = 7; index <= 30; index++) cache.logged(scopeOf("new"), logIndex(index), encodeLink("new"));
+    for (const one of [cache, restarted(cache.save(logIndex(30)), 30)]) {
+      const names = ["", "a", "b", "copy", "new"];
+      expect(names.filter((name) => one.lookUp(1n, scopeOf(name)).forgottenIndex > 0)).toEqual(affected);
+      if (loaded !== null) expect(names.filter((name) => one.wasLoaded(scopeOf(name)))).toEqual(affected);
+      expect(one.hasReceipts).toBe(false);
+    }
+  }
+});
