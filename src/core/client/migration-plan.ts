@@ -109,10 +109,7 @@ function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly Know
   const { applied: recorded, warnings } = pairedSteps(record, pairs);
   const conflict = (message: string): Plan => ({ type: "conflict", message, applied: recorded, warnings });
   if (options.baseline !== undefined) warnings.push(noEffect("baseline", "has been migrated before"));
-  if (version < record.length)
-    return conflict(
-      `user_version is ${version}, but ${record.length} steps are recorded: set PRAGMA user_version=${record.length}, or ${repairCure}`,
-    );
+  if (version < record.length) return conflict(lowVersionAdvice(state, pairs));
   const firstGone = record.findIndex((row) => !pairs.has(row));
   const counted = firstGone < 0 ? countedSteps(version - record.length, recorded, steps, options) : [];
   if (counted === null)
@@ -136,6 +133,38 @@ function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly Know
     `${gone} was applied, but is gone: after a rollback pass -allow-ahead (allowAhead), or after a squash ${repairCure}`,
   );
   return conflict(ahead);
+}
+
+/** Either the version or the record is wrong, and the wrong cure skips or repeats steps. So each cure comes with its condition. */
+function lowVersionAdvice({ version, record }: MigrationState, pairs: Pairs): string {
+  const found = `user_version is ${version}, but ${record.length} steps are recorded`;
+  const raise = `set PRAGMA user_version=${record.length} if the database has had all of them`;
+  if (version <= 0)
+    return `${found}: ${raise}, as after loading a dump by sqlite3. Otherwise set user_version to the number of steps that it has had`;
+  const isInOrder = record.slice(0, version).every((row) => (pairs.get(row)?.number ?? Infinity) <= version);
+  const shorten = isInOrder
+    ? `pass -repair ${version} (repair)`
+    : `run DELETE FROM quolite_migrations WHERE position > ${version}`;
+  const next = record[version]?.name ?? `step ${version + 1}`;
+  return `${found}: if the data lacks ${next}, as after loading an older dump, ${shorten} to continue from there. Only ${raise}`;
+}
+
+/** Returns the recorded steps that the version doesn't count. Returns none unless all of them are among the given steps. */
+export function uncountedSteps({ version, record }: MigrationState, steps: readonly KnownStep[]): readonly KnownStep[] {
+  // A dump by sqlite3 leaves the version 0, which therefore says nothing against the record.
+  if (version <= 0) return [];
+  const pairs = pairSteps(record, steps);
+  const uncounted = record.slice(version).map((row) => pairs.get(row));
+  return uncounted.every((step) => step !== undefined) ? uncounted : [];
+}
+
+/** Plans for a database whose record has outlived the effects of its `uncountedSteps`. */
+export function planByVersion(state: MigrationState, steps: readonly KnownStep[], options: PlanOptions): Plan {
+  const { version, record } = state;
+  const plan = planMigration({ ...state, record: record.slice(0, version) }, steps, options);
+  const labels = uncountedSteps(state, steps).map(labelOf).join(", ");
+  const warning = `user_version is ${version}, and the schema lacks these recorded steps, so they run again: ${labels}`;
+  return { ...plan, warnings: [warning, ...plan.warnings] };
 }
 
 /** Returns the `count` files that follow the recorded ones, with undefined for one that is no step. Null if positions can't be trusted. */

@@ -3,7 +3,15 @@ import { anyCopy } from "./consistency.ts";
 import type { MigrateAllOptions, Migrated, MigrationStep } from "./database.ts";
 import { failure, hasCode } from "./failure.ts";
 import type { Surrounding } from "./migration-orphans.ts";
-import { type KnownStep, type Plan, type PlanOptions, planMigration, rowOf } from "./migration-plan.ts";
+import {
+  type KnownStep,
+  type Plan,
+  type PlanOptions,
+  planByVersion,
+  planMigration,
+  rowOf,
+  uncountedSteps,
+} from "./migration-plan.ts";
 import {
   countingStatements,
   guardStatements,
@@ -17,6 +25,7 @@ import {
 import { type ParsedStep, parseStep, withSemicolons } from "./migration-steps.ts";
 import type { MigrationTarget } from "./migration-target.ts";
 import { otherToolRefusal } from "./migration-tools.ts";
+import { readTraces } from "./migration-traces.ts";
 import { runStep } from "./migration-transaction.ts";
 
 /** The library's options, and those that only `quolite migrate` uses. */
@@ -105,6 +114,9 @@ export class Migration {
   async #plan(target: MigrationTarget, state: MigrationState): Promise<Plan> {
     const { baseline, repair } = this.options;
     const plan = planMigration(state, this.steps, this.options);
+    const uncounted = plan.type === "conflict" ? uncountedSteps(state, this.steps).map(({ sql }) => sql) : [];
+    if (uncounted.length > 0 && (await readTraces(target, uncounted)) === "missing")
+      return planByVersion(state, this.steps, this.options);
     const isForeign = state.hasTables && state.record.length === 0;
     const mayRepeatSteps = isForeign && repair === undefined && state.version < this.steps.length;
     const warn = (text: string): void => this.#warn(target, [text]);
