@@ -125,6 +125,93 @@ test.each([
   expect(await column(db, historySql)).toEqual(expected);
 });
 
+const steps = [`${table} INSERT INTO t VALUES(5)`, "UPDATE t SET a = a * 100"];
+const oldDump = dumpOf(table, "INSERT INTO t VALUES(5);");
+
+async function migrated(own = steps): Promise<Database> {
+  const db = await named();
+  await db.migrate(own);
+  return db;
+}
+
+const dumpAfter = async (own: string[]) => get(await migrated(own), "/db/backup?fmt=sql");
+const ownDump = await dumpAfter(steps.slice(0, 1));
+const otherDump = await dumpAfter(["CREATE TABLE towns(name)"]);
+const execute = (db: Database, sql: string) => db.fetch("/db/execute", { method: "POST", body: sql });
+
+async function expectEachStepOnce(db: Database, from: number): Promise<void> {
+  expect(await db.migrate(steps, { onWarning: expect.fail })).toEqual({ from, to: 2 });
+  expect(await column(db, "SELECT a FROM t")).toEqual([500]);
+}
+
+describe.each([
+  ["/db/load", load],
+  ["/db/execute", execute],
+  ["exec", (db: Database, sql: string) => db.exec(sql)],
+])("through %s", (_, run) => {
+  test.each(["SELECT 1", "DROP TABLE quolite_migrations"])(
+    "another database's dump leaves the history (%s)",
+    async (sql) => {
+      const db = await migrated();
+      await db.exec(sql);
+      await run(db, otherDump);
+      await run(db, `DROP TABLE towns; ${otherDump}`);
+      expect(await column(db, "SELECT count(*) FROM towns")).toEqual([0]);
+      await expectEachStepOnce(db, 2);
+    },
+  );
+
+  test("a database's own dump restores its history beside an unrelated table", async () => {
+    const db = await migrated();
+    await db.exec("DROP TABLE t; CREATE TABLE scratch(a)");
+    await run(db, ownDump);
+    await expectEachStepOnce(db, 1);
+  });
+
+  test("a dump without a record clears that of the dropped tables", async () => {
+    const db = await migrated();
+    await db.exec("DROP TABLE t");
+    await run(db, oldDump);
+    expect(await column(db, historySql)).toEqual([2, 0]);
+    await db.exec("PRAGMA user_version=1");
+    await expectEachStepOnce(db, 1);
+  });
+});
+
+test.each([
+  ["another database's dump by sqlite3", plainDump.replace(table, "CREATE TABLE u(a);"), [2, 2], "keeps its own"],
+  ["another database's dump and a version", `${otherDump} PRAGMA user_version=3`, [3, 2], "keeps its own"],
+  ["another database's dump and an error", `${otherDump} wrong`, [2, 2], "keeps its own"],
+  ["another database's dump in place of the tables", `DROP TABLE t; ${otherDump}`, [1, 1], null],
+  ["an old dump and its version", `DROP TABLE t; ${oldDump} PRAGMA user_version=1`, [1, 0], null],
+  ["other tables in place of the present ones", "DROP TABLE t; CREATE TABLE u(a)", [2, 0], "user_version is still 2"],
+  ["the same tables again", `DROP TABLE t; ${oldDump}`, [2, 2], null],
+  ["a further table", dumpOf("CREATE TABLE u(a);"), [2, 2], null],
+  ["a rebuilt table", "CREATE TABLE u(a, b); DROP TABLE t; ALTER TABLE u RENAME TO t", [2, 2], null],
+  ["a script that fails before its DROP", "CREATE TABLE u(a); wrong; DROP TABLE t", [2, 2], null],
+  ["an empty record", `DROP TABLE t; ${plainDump.replace(row(1), "")}`, [2, 0], "user_version is still 2"],
+  ["its own dump beside a table", `ALTER TABLE t RENAME TO u; ${ownDump}`, [1, 1], "now has version 1"],
+  ["only a record", plainDump.replace(table, ""), [0, 1], "set PRAGMA user_version=1"],
+])("the history after loading %s", async (_, body, history, warning) => {
+  const db = await migrated();
+  const response = await db.fetch("/db/load", { method: "POST", body });
+  expect(await response.json()).toEqual({ results: [expect.anything()] });
+  expect(response.headers.get("X-Quolite-Warning")).toEqual(warning && expect.stringContaining(warning));
+  expect(await column(db, historySql)).toEqual(history);
+});
+
+test("a lowered version overrules the record only if the schema lacks the later steps", async () => {
+  const own = [table, "ALTER TABLE t ADD b"];
+  const db = await migrated(own);
+  await db.exec("PRAGMA user_version=1");
+  await expect(db.migrate(own)).rejects.toThrow("pass -repair 1");
+  await db.exec(`DROP TABLE t; ${table}`);
+  const warnings: string[] = [];
+  expect(await db.migrate(own, { onWarning: (text) => warnings.push(text) })).toEqual({ from: 1, to: 2 });
+  expect(warnings).toEqual([expect.stringContaining("run again: step 2")]);
+  expect(await column(db, "SELECT count(b) FROM t")).toEqual([0]);
+});
+
 test("a load that fails leaves the history as it is", async () => {
   const db = await named();
   await db.exec(table + record(1));

@@ -2,7 +2,7 @@
 
 import { protocolTexts } from "../../base/mod.ts";
 import { gzip, reported } from "../../base/streams/mod.ts";
-import { choiceOf, unavailable } from "../../sql/results/mod.ts";
+import { choiceOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -80,7 +80,11 @@ async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacke
       if (hasFailed) c.set("details", { outcome: "error" });
       const warning = isChecked && response.status === 200 && !hasFailed ? await loadWarning(c.var) : null;
       if (warning !== null) config.notice(`warning: loaded SQL needs what the leader lacks: ${warning}`);
-      return send(c, { ...response, headers: { ...response.headers, ...fileWarning(warning) } });
+      const history = splitLoadWarning(text);
+      if (history !== null) config.notice(`warning: ${history.warning}`);
+      const warnings = [history?.warning, warning].filter(Boolean).join("; ");
+      const headers = { ...response.headers, ...fileWarning(warnings || null) };
+      return send(c, { ...response, body: history?.body ?? response.body, headers });
     },
     isCompressed ? 0 : Number(c.req.header("content-length") ?? 0),
   );

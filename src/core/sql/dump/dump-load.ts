@@ -26,7 +26,7 @@ import {
   wordOf,
 } from "../words/mod.ts";
 import { hasForeignLeaseTable } from "./kept-leases.ts";
-import { replacesAllTables } from "./replaced-tables.ts";
+import { ScriptSummary } from "./script-summary.ts";
 
 const decoder = new TextDecoder();
 
@@ -58,17 +58,6 @@ const abandonedMessage =
   'nothing was loaded: the dump ends with "ROLLBACK; -- due to errors", because sqlite3 could not read its whole ' +
   "database. To load what it could read, write COMMIT instead";
 
-/** A database's `user_version`, and the number of migration steps in its record. */
-interface History {
-  readonly version: number;
-  readonly stepCount: number;
-}
-
-const historyOf = (connection: SqlConnection): History => ({
-  version: Number(connection.firstColumn("PRAGMA main.user_version")[0]),
-  stepCount: Number(connection.firstColumn(`SELECT count(*) FROM main.${migrationsTable}`)[0] ?? 0),
-});
-
 /**
  * Runs the statements that `sqlite3` writes into dumps but that clients may not run otherwise. Dumps turn
  * `writable_schema` on, INSERT virtual tables into the schema, and then fill their shadow tables. This class allows
@@ -81,8 +70,6 @@ export class DumpLoad {
   /** Number of rows that broke a foreign key before the load. Null unless the check is left to `finish`. */
   #violationsBefore: number | null = null;
   #replacesAll = false;
-  /** The history whose record `#emptyMigrations` has deleted, or null. */
-  #replacedHistory: History | null = null;
   /** True once `runRefused` has run a statement, which may have changed something. */
   hasRun = false;
 
@@ -93,7 +80,7 @@ export class DumpLoad {
   /** Starts the load. For a D1 export, defers foreign key checks to `finish`, because children may come before their parents. */
   begin(sql: Uint8Array): void {
     const hasKeys = this.#connection.firstColumn("SELECT 1 FROM sqlite_requests LIMIT 1").length > 0;
-    this.#replacesAll = hasKeys && replacesAllTables(sql, this.#connection);
+    this.#replacesAll = hasKeys && new ScriptSummary([sql], this.#connection).replacesAllTables;
     if (!isDeferringExport(sql) || this.#connection.firstColumn("PRAGMA foreign_keys")[0] !== "1") return;
     const before = untrustedColumn(this.#connection, violations);
     if (!before.ok) return;
@@ -141,7 +128,7 @@ export class DumpLoad {
     }
     const repeated = untrustedColumn(connection, repeatedSequences);
     if (repeated.ok && repeated.value.length > 0) connection.run(keepLastSequences);
-    const error = this.#clearStaleVersion() ?? dropShadowTables(connection);
+    const error = dropShadowTables(connection);
     if (error !== null || this.#added.size === 0) return error;
     connection.run("PRAGMA writable_schema=RESET");
     const tables = virtualTablesOf(connection);
@@ -158,19 +145,6 @@ export class DumpLoad {
     const next = version.ok ? Number(version.value[0]) + 1 : 0;
     const changed = connection.runOnSchema(`PRAGMA schema_version=${next}`);
     return changed.ok ? null : changed.error.message;
-  }
-
-  /**
-   * A dump by `sqlite3` has the record of migrations, but no `user_version`. If that record is shorter than the one that it has replaced,
-   * the old version would vouch for steps that the data lacks. So it becomes 0, as in a new database. Returns an error, or null.
-   */
-  #clearStaleVersion(): string | null {
-    const replaced = this.#replacedHistory;
-    if (replaced === null) return null;
-    const { version, stepCount } = historyOf(this.#connection);
-    if (version !== replaced.version || stepCount >= replaced.stepCount) return null;
-    const cleared = this.#connection.run("PRAGMA main.user_version=0");
-    return cleared.ok ? null : cleared.error.message;
   }
 
   #run(statement: string, refusal: SqlError): Outcome<unknown, SqlError> {
@@ -222,7 +196,6 @@ export class DumpLoad {
   /** The hidden table outlives the others. It keeps its rows outside of a transaction, where a later error would not bring them back. */
   #emptyMigrations(): Outcome<unknown, SqlError> {
     if (!this.#connection.inTransaction) return done(null);
-    this.#replacedHistory = historyOf(this.#connection);
     return untrustedColumn(this.#connection, `DELETE FROM main.${migrationsTable}`);
   }
 

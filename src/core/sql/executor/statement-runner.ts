@@ -1,6 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { abandonedDump, DumpLoad, keepLeases, leasesIn } from "../dump/mod.ts";
+import { abandonedDump, beginsAsDump, DumpLoad, keepLeases, leasesIn, MigrationHistory } from "../dump/mod.ts";
 import { foreignKeysOf, type ParsedBody } from "../request/mod.ts";
 import {
   changedError,
@@ -21,6 +21,7 @@ import {
   type StatementEndpoint,
   type StatementOptions,
   type TransactionScope,
+  withLoadWarning,
 } from "../results/mod.ts";
 import { type ChangeCounters, noCounters, type SqlConnection } from "../sqlite/mod.ts";
 import type { StatementCollector } from "../statistics/mod.ts";
@@ -106,8 +107,9 @@ export class StatementRunner {
     if (kind === "alone") context.connection.resetState();
     // This makes SQLite reject the same statements as on a read-only connection.
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=1");
-    const outcome =
+    const run = (): GroupRunResult =>
       endpoint === "load" ? load(scope, body, options, limit) : new Run(scope, endpoint, body, options, limit).write();
+    const outcome = kind === "alone" && isDump(endpoint, body) ? withHistory(scope, endpoint, body, limit, run) : run();
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=0");
     return outcome;
   }
@@ -273,6 +275,41 @@ function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResu
   }
   assert(reason !== "alone", "a request by itself runs to its end");
   return { type: "undone", result: reason === noMemoryForEntries ? noMemoryForResponse : failedReply(reason) };
+}
+
+/** The shell's `.read` and a client's `exec` send a dump as an ordinary write. */
+function isDump(endpoint: StatementEndpoint, { statements }: ParsedBody): boolean {
+  if (endpoint === "load") return true;
+  for (const { sql } of statements) if (beginsAsDump(sql)) return true;
+  return false;
+}
+
+/** Runs a dump, and makes the database's migration history follow its tables. */
+function withHistory(
+  scope: Scope,
+  endpoint: StatementEndpoint,
+  body: ParsedBody,
+  limit: RunLimit,
+  run: () => GroupRunResult,
+): GroupRunResult {
+  const { connection, context } = scope;
+  const texts = Array.from(body.statements, ({ sql }) => sql);
+  context.setLimit(limit);
+  const history = new MigrationHistory(texts, connection);
+  context.setLimit(null);
+  const outcome = run();
+  if (outcome.type !== "done" || outcome.result.type !== "json" || !scope.mayHaveChanged) return outcome;
+  const { result } = outcome;
+  const counters = connection.counters();
+  context.setLimit(limit);
+  const followed = history.followTables(scope.tally.faults === 0 && result.failure === null);
+  const isStopped = context.stopReason() === "stopped";
+  context.setLimit(null);
+  connection.restoreCounters(counters);
+  if (isStopped) return { type: "stopped" };
+  if (!followed.ok) return { type: "undone", result: failedReply(plainFailure(followed.error)) };
+  if (followed.value === null || endpoint !== "load" || result.failure !== null) return outcome;
+  return { ...outcome, result: { ...result, body: withLoadWarning(result.body, followed.value) } };
 }
 
 /** Loads SQL text, such as a `sqlite3` dump, and verifies that the database is consistent afterwards. */

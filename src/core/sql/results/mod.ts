@@ -37,6 +37,7 @@ export {
 } from "./idempotency-key.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
+export { splitLoadWarning, withLoadWarning } from "./load-warning.ts";
 export { missingPartWarning, schemaProbes, warningOf } from "./missing-parts.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
 export {
