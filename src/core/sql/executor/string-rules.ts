@@ -8,7 +8,7 @@
 import type { Statements } from "../request/mod.ts";
 import type { StatementEndpoint } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
-import { endsAt, isBlankFrom, isSpace, scriptEffect, statementEffect } from "../words/mod.ts";
+import { endsAt, isBlankFrom, isSpace, scriptEffect, statementEffect, storesNoData } from "../words/mod.ts";
 import { isWrite } from "./scope.ts";
 
 const semicolon = 0x3b;
@@ -37,6 +37,7 @@ export class StringRules {
 
   /** Returns whether a string that returns rows skips the statement at `from`, which is not its last. */
   skips(statement: SqlStatement, sql: Uint8Array, from: number): boolean {
+    if (this.#endpoint === "query" && storesNoData(sql, from)) return true;
     // A write runs even in a query, so that SQLite rejects it. SQLite calls BEGIN IMMEDIATE a write too, but that stores nothing.
     if (statementEffect(sql, from) === "write" || (isWrite(statement) && statement.kind !== "transaction"))
       return false;

@@ -27,6 +27,12 @@ export function statementEffect(sql: Uint8Array, from: number): StatementEffect 
   return kind === "transaction" || kind === "attach" ? "connection" : "none";
 }
 
+/** Whether the statement at `from` only tunes the planner or creates a temporary object, so that skipping it loses no stored data. */
+export function storesNoData(sql: Uint8Array, from: number): boolean {
+  const words = readStatement(sql, from);
+  return words.type === "temporary" || (words.type === "pragma" && words.name === "optimize");
+}
+
 /** Returns the strongest effect among all statements of `sql`. */
 export function scriptEffect(sql: Uint8Array): StatementEffect {
   let strongest: StatementEffect = "none";
