@@ -5,7 +5,7 @@
  * a pending step may contain it, as after a squash. Only steps that the version counts and the record lacks are trusted by position.
  */
 import type { MigrateOptions } from "./database.ts";
-import type { MigrationState, RecordedStep } from "./migration-record.ts";
+import { hashOfTokens, type MigrationState, type RecordedStep } from "./migration-record.ts";
 
 export interface KnownStep {
   /** Its position among the given steps, counted from 1. */
@@ -36,9 +36,8 @@ export type Plan = { readonly applied: Applied; readonly warnings: readonly stri
 type Pairs = ReadonlyMap<RecordedStep, KnownStep>;
 
 export const rowOf = ({ name, hash }: KnownStep): RecordedStep => ({ name, hash, editedHash: null });
-const labelOf = ({ name, number }: KnownStep): string => name ?? `step ${number}`;
+export const labelOf = ({ name, number }: KnownStep): string => name ?? `step ${number}`;
 
-const repairCure = "pass -repair N (repair) to record the first N steps as applied";
 const hasSameSql = (row: RecordedStep, { hash }: KnownStep): boolean => row.hash === hash || row.editedHash === hash;
 const withRows = (steps: readonly KnownStep[]): Applied => new Map(steps.map((step) => [step, rowOf(step)]));
 
@@ -99,7 +98,10 @@ function pairedSteps(rows: readonly RecordedStep[], pairs: Pairs): { applied: Ap
     applied.set(step, { name, hash: row.hash, editedHash });
     if (row.name !== null && name !== row.name)
       warnings.push(`${row.name} was renamed to ${name} after it was applied, and doesn't run again`);
-    if (editedHash !== null) warnings.push(`${labelOf(step)} was edited after it was applied, and doesn't run again`);
+    if (editedHash === null) continue;
+    // 0.6.0 recorded an empty step if it took a file's header for the start of a down section.
+    const cure = row.hash === hashOfTokens("") ? ": it was recorded as empty, so move its SQL to a new step" : "";
+    warnings.push(`${labelOf(step)} was edited after it was applied, and doesn't run again${cure}`);
   }
   return { applied, warnings };
 }
@@ -113,7 +115,9 @@ function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly Know
   const firstGone = record.findIndex((row) => !pairs.has(row));
   const counted = firstGone < 0 ? countedSteps(version - record.length, recorded, steps, options) : [];
   if (counted === null)
-    return conflict(`version ${version} doesn't tell which of these files were applied: ${repairCure}`);
+    return conflict(
+      `version ${version} doesn't tell which of these files were applied: ${repairAdvice(steps, [estimatedCount(version, steps, options)])}`,
+    );
   const trusted = counted.filter((step) => step !== undefined);
   const applied = new Map([...recorded, ...withRows(trusted)]);
   if (record.length > 0 && trusted.length > 0)
@@ -123,6 +127,7 @@ function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly Know
   if (recorded.size + counted.length === version) return planRest(applied, warnings, steps, options);
 
   const gone = firstGone < 0 ? `step ${version}` : (record[firstGone]?.name ?? `step ${firstGone + 1}`);
+  const repairCure = repairAdvice(steps, replacingCounts(record, pairs, steps));
   // After a deployment is rolled back, only the steps that were applied last are unknown.
   const isAhead = applied.size === steps.length && (firstGone < 0 || firstGone === recorded.size);
   if (!isAhead)
@@ -165,6 +170,36 @@ export function planByVersion(state: MigrationState, steps: readonly KnownStep[]
   const labels = uncountedSteps(state, steps).map(labelOf).join(", ");
   const warning = `user_version is ${version}, and the schema lacks these recorded steps, so they run again: ${labels}`;
   return { ...plan, warnings: [warning, ...plan.warnings] };
+}
+
+/** Only the user knows what a file contains, so each number comes with the step that it stands for. */
+function repairAdvice(steps: readonly KnownStep[], counts: readonly number[]): string {
+  const choices = [...new Set(counts.map((count) => Math.max(0, Math.min(count, steps.length))))].map((count) => {
+    const last = steps[count - 1];
+    return `-repair ${count} (repair) to record ${last ? `the steps up to ${labelOf(last)}` : "no step"} as applied`;
+  });
+  return `pass ${choices.join(", or ")}`;
+}
+
+/** Returns how many of the first steps may stand for a history of which some steps are gone, the likelier number first. */
+function replacingCounts(record: readonly RecordedStep[], pairs: Pairs, steps: readonly KnownStep[]): number[] {
+  const lastRow = record.at(-1);
+  if (lastRow === undefined) return [steps.length, 1];
+  const unchanged = new Set([...pairs].flatMap(([row, step]) => (hasSameSql(row, step) ? step : [])));
+  const end = steps.findLastIndex((step) => unchanged.has(step)) + 1;
+  const replacement = steps.slice(0, end).findLast((step) => !unchanged.has(step));
+  if (replacement !== undefined) return [replacement.number];
+  if (end === 0) return [1];
+  // If the last step is gone, the next file either replaces it or is new.
+  const last = pairs.get(lastRow);
+  return last === undefined ? [end + 1, end] : [Math.max(end, last.number)];
+}
+
+/** Converts a version that also counts undo scripts and unordered files, assuming that the undo scripts are spread evenly. */
+function estimatedCount(version: number, steps: readonly KnownStep[], { countedNames }: PlanOptions): number {
+  const unordered = steps.filter((step) => step.isUnordered).length;
+  const shareOfSteps = (steps.length - unordered) / Math.max(1, (countedNames ?? steps).length - unordered);
+  return Math.round((version - unordered) * shareOfSteps);
 }
 
 /** Returns the `count` files that follow the recorded ones, with undefined for one that is no step. Null if positions can't be trusted. */
