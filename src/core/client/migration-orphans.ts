@@ -48,7 +48,7 @@ const orphanOf = (error: unknown): string | undefined => /JSON path.* 'orphan: (
 export const isViolation = (error: unknown): boolean => isMismatch(error) || orphanOf(error) !== undefined;
 
 /** Converts the error of a check to the one that the application sees. */
-export function checkFailure(error: unknown): unknown {
+export function checkFailure(error: Error): Error {
   const orphan = orphanOf(error);
   if (orphan === undefined) return error;
   return failure(
@@ -118,17 +118,22 @@ async function mismatchedTables(target: MigrationTarget, keys: readonly ForeignK
   return tables;
 }
 
-/** Returns a check that fails only at new violations. `keys` are those that `strictCheck` has found after the step. */
+/**
+ * Returns a check that fails only at new violations, or null if there are no old ones. `keys` are those that `strictCheck` has found
+ * after the step.
+ */
 export async function comparingCheck(
   target: MigrationTarget,
   scope: StepScope,
   keys: readonly ForeignKey[],
-): Promise<Surrounding> {
+): Promise<Surrounding | null> {
   const tables = [...new Set([...keys.map(({ child }) => child), ...scope.withEmptyKey])];
   const names = tables.flatMap((table) => scope.tables.of(table)).map(quotedText);
   const oldTables = `SELECT name FROM sqlite_schema WHERE type = 'table' AND lower(name) IN (${names})`;
   const oldKeys = await readRows<ForeignKey>(target, keysQuery(oldTables));
   const mismatched = (await mismatchedTables(target, oldKeys)).flatMap((table) => scope.tables.of(table));
+  const oldOrphan = `SELECT 1 FROM (${oldTables}) AS old CROSS JOIN temp.pragma_foreign_key_check(old.name, 'main') LIMIT 1`;
+  if (mismatched.length === 0 && (await readRows(target, oldOrphan)).length === 0) return null;
   const pairs = pairKeys(keys, oldKeys, scope);
   const before: string[] = [];
   const after = tables.filter((table) => !mismatched.includes(table)).map(definitionCheck);

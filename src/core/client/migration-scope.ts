@@ -61,7 +61,7 @@ export class StepScope {
   readonly removed = new Set<string>();
   /** The tables in which an update may change a primary key. */
   readonly renumbered = new Set<string>();
-  /** The statements that run with foreign keys on, because they ask for it and can set off an action. */
+  /** The statements that ask for foreign keys and can set off an action. */
   readonly cascading = new Set<StepStatement>();
   /** The tables with a new key that has no values, so that only its definition can be wrong. */
   readonly withEmptyKey = new Set<string>();

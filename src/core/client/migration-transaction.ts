@@ -1,6 +1,12 @@
-/** Runs one step of a migration. Its transaction is a single request, so that no lock is held across a round trip. */
+/**
+ * Runs one step of a migration. Its transaction is a single request, so that no lock is held across a round trip.
+ *
+ * Many steps begin with `PRAGMA foreign_keys=ON` out of habit, and a REPLACE of a parent row would then delete its children. So a step
+ * runs without foreign key actions first, and with them only if it asks for them and fails otherwise. A rehearsal with actions, which
+ * is always rolled back, counts the changed rows, so that we can warn if leaving them out has made a difference.
+ */
 import { type BatchResponse, encodeBatch } from "./batch.ts";
-import { failure, statementFailure } from "./failure.ts";
+import { failure, hasCode, statementFailure } from "./failure.ts";
 import {
   checkFailure,
   comparingCheck,
@@ -10,7 +16,7 @@ import {
   strictCheck,
 } from "./migration-orphans.ts";
 import { fingerprintQuery, needsSchema, type SchemaObject, StepScope, schemaQuery } from "./migration-scope.ts";
-import type { ParsedStep } from "./migration-steps.ts";
+import type { ParsedStep, StepStatement } from "./migration-steps.ts";
 import { type MigrationTarget, raise, readRows } from "./migration-target.ts";
 import { type HranaResult, rowsOf } from "./values.ts";
 
@@ -20,12 +26,24 @@ interface Statement {
   readonly line?: number;
 }
 
-interface Violation {
-  readonly error: unknown;
-  /** The result of the check's first statement after the step. */
-  readonly result: HranaResult | null | undefined;
+type Result = HranaResult | null | undefined;
+
+/** `results` begins with that of the body's first statement. A `violation` is a failure of the foreign key check. */
+type Outcome = { readonly results: readonly Result[] } & (
+  | { readonly type: "committed" }
+  | { readonly type: "violation" | "failed"; readonly error: Error & { readonly stepLine?: number } }
+);
+
+/** What all attempts at a step have in common. */
+interface StepRun {
+  readonly target: MigrationTarget;
+  readonly outer: Surrounding;
 }
 
+/** Unlike a timeout or a full disk, these errors of a statement can come from rows that an action would have changed. */
+const dataErrorCodes = ["SQLITE_CONSTRAINT", "SQLITE_MISMATCH", "SQLITE_UNKNOWN"];
+/** Its result includes the rows that actions have changed. */
+const changeCounter: Statement = { sql: "SELECT total_changes() AS total" };
 const schemaChanged = "another client has changed the schema";
 const plain = (...texts: readonly string[]): Statement[] => texts.map((sql) => ({ sql }));
 
@@ -42,26 +60,98 @@ const withActions = (statement: Statement): Statement[] => [
   ...plain("PRAGMA defer_foreign_keys=OFF", "PRAGMA foreign_keys=OFF"),
 ];
 
-/** Returns null if the transaction has committed. Throws all errors but the check's. */
-async function attempt(
-  target: MigrationTarget,
-  body: readonly Statement[],
-  outer: Surrounding,
-  check: Surrounding,
-): Promise<Violation | null> {
+const wantingForeignKeys = (statements: readonly StepStatement[], wantsForeignKeys: boolean): ParsedStep => ({
+  statements: statements.map((one) => ({ ...one, wantsForeignKeys })),
+});
+
+/** Throws only if the request has failed as a whole. */
+async function attempt({ target, outer }: StepRun, body: readonly Statement[], check: Surrounding): Promise<Outcome> {
   const untilCheck = [...plain("PRAGMA foreign_keys=OFF", ...outer.before, ...check.before), ...body];
   const batch = encodeBatch([...untilCheck.map(({ sql }) => sql), ...check.after, ...outer.after]);
   const [outcome] = (await target.send<BatchResponse>({ requests: [batch, { type: "close" }] })).results;
   if (outcome?.type === "error") throw statementFailure(outcome.error);
   // Both lists start with the entry of BEGIN.
-  const { step_results: results = [], step_errors: errors = [] } = outcome?.response.result ?? {};
+  const { step_results: all = [], step_errors: errors = [] } = outcome?.response.result ?? {};
+  const results = all.slice(1 + untilCheck.length - body.length);
   const failed = errors.find((one) => one !== null);
-  if (failed === undefined) return null;
+  if (failed === undefined) return { type: "committed", results };
   const error = statementFailure(failed);
-  const line = untilCheck[errors.indexOf(failed) - 1]?.line;
-  if (line !== undefined) throw Object.assign(error, { stepLine: line });
-  if (isViolation(error)) return { error, result: results[untilCheck.length + 1] };
-  throw error.message.includes(schemaChanged) ? failure("SQLITE_BUSY", `${schemaChanged}: try again`) : error;
+  const stepLine = untilCheck[errors.indexOf(failed) - 1]?.line;
+  if (stepLine !== undefined) return { type: "failed", results, error: Object.assign(error, { stepLine }) };
+  if (error.message.includes(schemaChanged))
+    return { type: "failed", results, error: failure("SQLITE_BUSY", `${schemaChanged}: try again`) };
+  return isViolation(error)
+    ? { type: "violation", results, error: checkFailure(error) }
+    : { type: "failed", results, error };
+}
+
+/** Commits the body unless it fails or adds a violation. */
+async function runChecked(run: StepRun, body: readonly Statement[], scope: StepScope): Promise<Outcome> {
+  const outcome = await attempt(run, body, strictCheck(scope));
+  if (outcome.type !== "violation") return outcome;
+  const result = outcome.results[body.length];
+  const keys: unknown = result && scope.suspectsQuery() !== null ? rowsOf(result) : [];
+  const check = await comparingCheck(run.target, scope, keys as ForeignKey[]);
+  return check === null ? outcome : attempt(run, body, check);
+}
+
+/** Returns how many rows had changed since the first counter, at each later one that was reached. */
+function changeCounts(body: readonly Statement[], { results }: Outcome): number[] {
+  const [start = 0, ...totals] = results
+    .flatMap((result, at) => (result && body[at] === changeCounter ? rowsOf(result) : []))
+    .map(({ total }) => Number(total));
+  return totals.map((total) => total - start);
+}
+
+/** Runs a step that asks for actions and can set one off. */
+async function runCascading(
+  run: StepRun,
+  { statements }: ParsedStep,
+  schema: readonly SchemaObject[],
+  scope: StepScope,
+): Promise<Outcome> {
+  const bodyWith = (expand: (cascading: Statement) => Statement[]): Statement[] =>
+    statements.flatMap((one) => (scope.cascading.has(one) ? expand(one) : one));
+  const rehearsal = [changeCounter, ...bodyWith((one) => [...withActions(one), changeCounter])];
+  rehearsal.splice(rehearsal.lastIndexOf(changeCounter) + 1);
+  // The rehearsal only serves the warning, so its failure must not stop the step.
+  const rehearsed = await attempt(run, rehearsal, { before: [], after: [raise("'only a rehearsal'")] }).catch(
+    () => null,
+  );
+  const body = [changeCounter, ...bodyWith((one) => [one, changeCounter])];
+  const outcome = await runChecked(run, body, new StepScope(wantingForeignKeys(statements, false), schema));
+  if (outcome.type !== "committed") {
+    const { type, error } = outcome;
+    const isDataError = error.stepLine !== undefined && dataErrorCodes.some((code) => hasCode(error, code));
+    return type === "violation" || isDataError ? runChecked(run, bodyWith(withActions), scope) : outcome;
+  }
+  const countsWithActions = rehearsed === null ? [] : changeCounts(rehearsal, rehearsed);
+  const first = changeCounts(body, outcome).findIndex((count, at) => count !== countsWithActions[at]);
+  if (first >= 0)
+    run.target.warn(
+      `foreign key actions such as ON DELETE CASCADE ${first < countsWithActions.length ? "would" : "might"} have changed rows ` +
+        `at line ${[...scope.cascading][first]?.line}, but did not run, because the step leaves no orphans without them: ` +
+        "if those rows should change, delete or update them in a new step",
+    );
+  return outcome;
+}
+
+/** Returns advice if a statement before the failure has had no actions. Steps for D1 rely on them without asking. */
+function actionsCure(
+  { statements }: ParsedStep,
+  schema: readonly SchemaObject[],
+  { cascading, removed }: StepScope,
+  failedLine = Number.POSITIVE_INFINITY,
+): string {
+  const others = statements.filter(
+    (one) =>
+      one.line < failedLine &&
+      !cascading.has(one) &&
+      !one.changes.some(({ type }) => type === "drop" || type === "rename"),
+  );
+  if (new StepScope(wantingForeignKeys(others, true), schema).cascading.size === 0) return "";
+  const split = removed.size === 0 ? "" : ", and drop or rename tables in another step";
+  return `; if the step relies on an action such as ON DELETE CASCADE, begin it with PRAGMA foreign_keys=ON${split}`;
 }
 
 /** Runs `before`, the step, its foreign key check and `after` in one transaction. A statement's error has its `stepLine`. */
@@ -70,13 +160,15 @@ export async function runStep(
   step: ParsedStep,
   { before, after }: Surrounding,
 ): Promise<void> {
-  const schema = needsSchema(step) ? await readRows<SchemaObject>(target, schemaQuery) : null;
-  const scope = new StepScope(step, schema ?? []);
-  const outer = { before: schema === null ? before : [...before, schemaGuard(schema)], after };
-  const body = step.statements.flatMap((one) => (scope.cascading.has(one) ? withActions(one) : one));
-  const violation = await attempt(target, body, outer, strictCheck(scope));
-  if (violation === null) return;
-  const keys: unknown = violation.result && scope.suspectsQuery() !== null ? rowsOf(violation.result) : [];
-  const added = await attempt(target, body, outer, await comparingCheck(target, scope, keys as ForeignKey[]));
-  if (added !== null) throw checkFailure(added.error);
+  const readsSchema = needsSchema(step);
+  const schema = readsSchema ? await readRows<SchemaObject>(target, schemaQuery) : [];
+  const scope = new StepScope(step, schema);
+  const run = { target, outer: { before: readsSchema ? [...before, schemaGuard(schema)] : before, after } };
+  const outcome = await (scope.cascading.size === 0
+    ? runChecked(run, step.statements, scope)
+    : runCascading(run, step, schema, scope));
+  if (outcome.type === "committed") return;
+  const { error } = outcome;
+  if (hasCode(error, "SQLITE_CONSTRAINT")) error.message += actionsCure(step, schema, scope, error.stepLine);
+  throw error;
 }

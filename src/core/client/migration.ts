@@ -5,6 +5,7 @@ import { failure, hasCode } from "./failure.ts";
 import type { Surrounding } from "./migration-orphans.ts";
 import {
   type KnownStep,
+  labelOf,
   type Plan,
   type PlanOptions,
   planByVersion,
@@ -135,7 +136,8 @@ export class Migration {
     let found = plan.pending.length === 0 ? await this.#commitRecord(target, state, record) : null;
     for (const step of plan.pending) {
       record = [...record, rowOf(step)];
-      found = await this.#commitStep(target, state, step, record).catch((error: unknown) => {
+      const warn = (text: string): void => this.#warn(target, [`${labelOf(step)}: ${text}`]);
+      found = await this.#commitStep({ ...target, warn }, state, step, record).catch((error: unknown) => {
         this.options.signal?.throwIfAborted();
         throw inStep(error, step);
       });

@@ -192,15 +192,20 @@ describe("the foreign key check", () => {
     for (let round = 0; round < rounds; round++) {
       const statements = [`PRAGMA foreign_keys=${pick("ON", "OFF")}`, write(), write()];
       const old = await values(db, orphans);
-      const trial = ["PRAGMA defer_foreign_keys=ON", "SAVEPOINT s", ...statements, orphans, rows, "ROLLBACK TO s"];
-      const [found = [], expected] = (await db.batch(trial))
-        .slice(-3)
-        .map((result) => result.rows.flatMap(Object.values));
+      const tryOut = async (body: string[]): Promise<unknown[][]> => {
+        const trial = ["PRAGMA defer_foreign_keys=ON", "SAVEPOINT s", ...body, orphans, rows, "ROLLBACK TO s"];
+        return (await db.batch(trial)).slice(-3).map((result) => result.rows.flatMap(Object.values));
+      };
+      const addedIn = (found: unknown[] = []): unknown[] => found.filter((orphan) => !old.includes(orphan));
+      const withoutActions = await tryOut(statements.with(0, "PRAGMA foreign_keys=OFF"));
+      const [found, expected] = addedIn(withoutActions[0]).length === 0 ? withoutActions : await tryOut(statements);
       const step = `${statements.join(";")}; SELECT ${round}`;
-      const added = found.filter((orphan) => !old.includes(orphan));
+      const added = addedIn(found);
       // SQLite's check can't tell whether such an orphan is new, or an old one with another id.
-      if (added.length > 0 && added.every((one) => countLike(one, found) <= countLike(one, old))) continue;
-      const migration = db.migrate([...applied, step]);
+      const isUnclear = (all: unknown[] = []): boolean =>
+        addedIn(all).length > 0 && addedIn(all).every((one) => countLike(one, all) <= countLike(one, old));
+      if (isUnclear(withoutActions[0]) || isUnclear(found)) continue;
+      const migration = db.migrate([...applied, step], { onWarning: () => {} });
       if (added.length > 0) await expect(migration, step).rejects.toThrow("a missing row");
       else {
         await migration;
@@ -231,4 +236,44 @@ test.for([
   const db = await databaseWith(withOrphan);
   await db.migrate([`PRAGMA foreign_keys=ON; ${step}`]);
   expect(await values(db, "SELECT p FROM child")).toEqual(parents);
+});
+
+describe.for([family, withOrphan])("actions run only if the step needs them (%#)", (setup) => {
+  test.for([
+    ["INSERT OR REPLACE INTO parent VALUES(1, 'a', 'new'); UPDATE child SET note = 1 WHERE p = 1", [1, 2], 2],
+    ["REPLACE INTO parent(id) VALUES(3);\nDELETE FROM parent; INSERT INTO parent(id) VALUES(1), (2)", [1, 2], 3],
+    ["REPLACE INTO parent(id) VALUES(3), (3)", [1, 2], null],
+    ["DELETE FROM child WHERE p = 1; DELETE FROM parent WHERE id = 1", [2], null],
+    ["DELETE FROM parent WHERE id = 1", [2], null],
+    ["DELETE FROM parent; INSERT INTO parent(id) VALUES(1), (2); INSERT INTO child VALUES(1, 2, 0)", [2], null],
+    ["DELETE FROM parent WHERE id = 1; SELECT json(p || '{') FROM child WHERE p = 1", [2], null],
+  ] as const)("%j", async ([step, parents, line]) => {
+    const db = await databaseWith(setup);
+    const warnings: string[] = [];
+    const sql = `PRAGMA foreign_keys=ON; INSERT INTO other VALUES(1);\n${step}`;
+    await db.migrate([{ name: "a.sql", sql }], { onWarning: (text) => warnings.push(text) });
+    expect(await values(db, "SELECT p FROM child WHERE p < 9")).toEqual(parents);
+    expect(await values(db, "SELECT x FROM other")).toEqual([1]);
+    expect(warnings).toEqual(
+      line ? [expect.stringMatching(`^a.sql: .* would have changed rows at line ${line},`)] : [],
+    );
+  });
+});
+
+test("a step that times out without actions doesn't run again with them", async () => {
+  const db = await databaseWith(family);
+  await client.databases.setLimits(`d${count - 1}`, { timeoutMs: 200 });
+  const endless = "WITH RECURSIVE n(i) AS (SELECT p FROM child UNION ALL SELECT i FROM n) SELECT count(*) FROM n";
+  const step = `PRAGMA foreign_keys=ON; REPLACE INTO parent(id) VALUES(1), (2); ${endless}`;
+  await expect(db.migrate([step])).rejects.toThrow("timeout");
+});
+
+test.for([
+  ["PRAGMA defer_foreign_keys=ON; DELETE FROM parent", /begin it with PRAGMA foreign_keys=ON$/],
+  ["DELETE FROM parent;\nINSERT INTO child(id) VALUES(1)", /^UNIQUE.*foreign_keys=ON$/],
+  ["DELETE FROM parent; DROP TABLE other", /foreign_keys=ON, and drop or rename tables in another step$/],
+  ["INSERT INTO child(p) VALUES(8)", /missing row of parent$/],
+  ["PRAGMA foreign_keys=ON; DELETE FROM parent; INSERT INTO child(p) VALUES(8)", /missing row of parent$/],
+] as const)("an error advises the PRAGMA if actions might help: %j", async ([step, message]) => {
+  await expect((await databaseWith(family)).migrate([step])).rejects.toThrow(message);
 });

@@ -139,7 +139,9 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     await acme.migrate(all);
     await expect(acme.migrate([...all, "DELETE FROM parent"])).rejects.toMatchObject({
       extendedCode: "SQLITE_CONSTRAINT_FOREIGNKEY",
-      message: "FOREIGN KEY constraint failed: a row of child refers to a missing row of parent",
+      message: expect.stringMatching(
+        /^FOREIGN KEY constraint failed: a row of child refers to a missing row of parent; if/,
+      ),
     });
     expect(await acme.query("SELECT * FROM parent, child, t")).toEqual([
       { id: 1, parent: 1, text: "--> statement-breakpoint; COMMIT" },
