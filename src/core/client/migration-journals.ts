@@ -1,4 +1,5 @@
 /** Reads the tables in which other migration tools record their work. */
+import { quotedName, quotedText } from "../sql/words/mod.ts";
 import { type MigrationTarget, readRows } from "./migration-target.ts";
 
 export interface JournalEntry {
@@ -12,6 +13,8 @@ export interface JournalEntry {
 export interface Journal {
   readonly table: string;
   readonly entries: readonly JournalEntry[];
+  /** True for a column of a table that no listed tool owns, which is a journal only if it names the steps. */
+  readonly isCandidate: boolean;
 }
 
 /** Besides `table` and `columns`, each property is an SQL expression over a row. */
@@ -67,6 +70,7 @@ const tools: Readonly<Record<string, Tool>> = {
     coversEarlier: "type & 1",
   },
   diesel: { table: "__diesel_schema_migrations", columns: ["version"], name: "version" },
+  yoyo: { table: "_yoyo_migration", columns: ["migration_id"], name: "migration_id" },
   sqlMigrate: { table: "gorp_migrations", columns: ["id"], name: "id" },
   postgrator: {
     table: "schemaversion",
@@ -78,20 +82,94 @@ const tools: Readonly<Record<string, Tool>> = {
 };
 
 const entriesMax = 10_000;
+/** These limits keep the search through an application's tables cheap, and each query within a short `timeout_ms`. */
+const search = { rowsMax: 200, columnsMax: 20, tablesPerQuery: 20 };
+/** yoyo's log also names the steps that were rolled back. */
+const neverJournal = /^(?:sqlite_|quolite_|_yoyo_log$)/;
+/** In such a table, a timestamp or a plain word also identifies a step. Elsewhere, it may be the application's data. */
+const likelyJournal = /migrat|schema_?(?:version|history|change)/i;
 
-/** Returns the journals among a database's `tables`. */
-export async function readJournals(target: MigrationTarget, tables: readonly string[]): Promise<Journal[]> {
+export interface Table {
+  readonly name: string;
+  readonly columns: readonly string[];
+}
+
+export async function readTables(target: MigrationTarget): Promise<Table[]> {
+  const query = `SELECT name, (SELECT json_group_array(c.name) FROM temp.pragma_table_info(s.name, 'main') AS c) AS columns
+    FROM sqlite_schema AS s WHERE type = 'table' AND rootpage`;
+  const rows = await readRows<{ name: string; columns: string }>(target, query);
+  return rows.map(({ name, columns }) => ({ name, columns: JSON.parse(columns) }));
+}
+
+/** Returns the journals among a database's `tables`. `fileNames` are the texts, in lower case, that give away a journal of any name. */
+export async function readJournals(
+  target: MigrationTarget,
+  tables: readonly Table[],
+  fileNames: readonly string[],
+): Promise<Journal[]> {
   const journals: Journal[] = [];
+  const others: Table[] = [];
   for (const table of tables) {
-    const candidates = Object.values(tools).filter((tool) => tool.table === table);
-    if (candidates.length === 0) continue;
-    const found = await readRows<{ name: string }>(target, `SELECT name FROM temp.pragma_table_info('${table}')`);
-    const tool = candidates.find(({ columns }) => columns.every((column) => found.some(({ name }) => name === column)));
-    if (tool === undefined) continue;
-    const { name, where = "1", hasFailed = "0", coversEarlier = "0" } = tool;
-    const query = `SELECT concat(${name}) AS name, ${hasFailed} AS hasFailed, ${coversEarlier} AS coversEarlier
-      FROM ${table} WHERE ${where} LIMIT ${entriesMax}`;
-    journals.push({ table, entries: await readRows<JournalEntry>(target, query) });
+    const tool = Object.values(tools).find(
+      (one) => one.table === table.name && one.columns.every((column) => table.columns.includes(column)),
+    );
+    if (tool !== undefined) journals.push(await readJournal(target, tool));
+    else if (table.columns.length <= search.columnsMax && !neverJournal.test(table.name)) others.push(table);
   }
+  const naming = await tablesNaming(target, fileNames.length === 0 ? [] : others, fileNames);
+  for (const table of others)
+    if (naming.has(table.name) || likelyJournal.test(table.name))
+      journals.push(...(await readCandidates(target, table)));
   return journals;
+}
+
+async function readJournal(target: MigrationTarget, tool: Tool): Promise<Journal> {
+  const { table, name, where = "1", hasFailed = "0", coversEarlier = "0" } = tool;
+  const query = `SELECT concat(${name}) AS name, ${hasFailed} AS hasFailed, ${coversEarlier} AS coversEarlier
+    FROM ${table} WHERE ${where} LIMIT ${entriesMax}`;
+  return { table, entries: await readRows<JournalEntry>(target, query), isCandidate: false };
+}
+
+/** Returns a query for a JSON array `texts` for each row. A value that can't be a path is left unread, and is empty. */
+function textsQuery({ name, columns }: Table, rowsMax: number): string {
+  const texts = columns
+    .map((column) => quotedName(column))
+    .map(
+      (value) =>
+        `iif(typeof(${value}) <> 'blob' AND octet_length(${value}) < 256, replace(concat(${value}), '\\', '/'), '')`,
+    );
+  return `SELECT json_array(${texts}) AS texts FROM main.${quotedName(name)} LIMIT ${rowsMax}`;
+}
+
+async function tablesNaming(
+  target: MigrationTarget,
+  tables: readonly Table[],
+  fileNames: readonly string[],
+): Promise<Set<string>> {
+  const afterLastSlash = "substr(value, length(rtrim(value, replace(value, '/', ''))) + 1)";
+  const found = new Set<string>();
+  for (let at = 0; at < tables.length; at += search.tablesPerQuery) {
+    const samples = tables
+      .slice(at, at + search.tablesPerQuery)
+      .map((table) => `SELECT ${quotedText(table.name)} AS name, texts FROM (${textsQuery(table, search.rowsMax)})`);
+    const query = `SELECT DISTINCT name FROM (${samples.join(" UNION ALL ")}) CROSS JOIN temp.json_each(texts)
+      WHERE lower(${afterLastSlash}) IN (${fileNames.map(quotedText)})`;
+    for (const { name } of await readRows<{ name: string }>(target, query)) found.add(name);
+  }
+  return found;
+}
+
+/** Returns each column as a journal, and also each together with the next, as some tools keep a file's number and description apart. */
+async function readCandidates(target: MigrationTarget, table: Table): Promise<Journal[]> {
+  const found = await readRows<{ texts: string }>(target, textsQuery(table, entriesMax));
+  const rows = found.map(({ texts }): string[] => JSON.parse(texts));
+  // A single row such as (1, 'init') could belong to any set of files.
+  const widths = rows.length > 1 ? [1, 2] : [1];
+  return widths.flatMap((width) =>
+    table.columns.map((_, at) => ({
+      table: table.name,
+      entries: rows.map((row) => ({ name: row.slice(at, at + width).join("__"), hasFailed: 0, coversEarlier: 0 })),
+      isCandidate: true,
+    })),
+  );
 }

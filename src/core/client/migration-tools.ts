@@ -3,8 +3,8 @@
  * still run there, even if they count from 1 again. A name or a timestamp in the tool's journal identifies a file, but a small number or
  * a position does not, so in that case the schema decides: steps that have run have left their tables and columns.
  */
-import { codeOf } from "../sql/words/mod.ts";
-import { type Journal, type JournalEntry, readJournals } from "./migration-journals.ts";
+import { codeOf, foldCase } from "../sql/words/mod.ts";
+import { type Journal, type JournalEntry, readJournals, readTables } from "./migration-journals.ts";
 import { type MigrationTarget, readRows } from "./migration-target.ts";
 import { readTraces } from "./migration-traces.ts";
 
@@ -27,16 +27,19 @@ export async function otherToolRefusal(
   baseline: number | undefined,
   warn: (text: string) => void,
 ): Promise<string | null> {
-  const rows = await readRows<{ name: string }>(target, "SELECT name FROM sqlite_schema WHERE type = 'table'");
-  const tables = rows.map(({ name }) => name);
-  const counted = tables.find((name): name is keyof typeof counts => Object.hasOwn(counts, name));
+  const tables = await readTables(target);
+  const counted = tables
+    .map(({ name }) => name)
+    .find((name): name is keyof typeof counts => Object.hasOwn(counts, name));
   if (counted !== undefined && version === 0) {
     const [row] = await readRows<{ count: number }>(target, `SELECT ${counts[counted]} AS count FROM ${counted}`);
     if (row?.count === baseline) return null;
     const found = `the baseline is ${baseline ?? "not set"}, but ${counted} records ${row?.count}`;
     return `${found}: set baseline or user_version to the number of steps it has had`;
   }
-  const comparisons = (await readJournals(target, tables)).map((journal) => compare(journal, steps));
+  // A database with a version doesn't start over, so its other tables aren't worth a search.
+  const journals = await readJournals(target, tables, version === 0 ? steps.flatMap(fileNamesOf) : []);
+  const comparisons = journals.flatMap((journal) => compare(journal, steps) ?? []);
   // If a project has changed tools, the journal that reaches furthest gives the right advice.
   for (const comparison of comparisons.sort((a, b) => b.states.length - a.states.length)) {
     if (version > 0) {
@@ -61,9 +64,19 @@ interface FileKey {
 /** Matches Flyway's `V1_2__`, Diesel's `2024-01-31-120000`, or plain and dotted numbers with Postgrator's `.do`. */
 const versionPattern = /^[vu]?(\d[\d._]*(?=__)|\d{4}-\d\d-\d\d[\d-]*|\d+(?:\.\d+)*)(?:\.do\b)?/;
 
+const baseNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+const stemOf = (name: string): string => baseNameOf(foldCase(name).replace(/(?:[./]up|\/migration)?\.sql$/, ""));
+
+/** Returns the spellings of a step's name that are unlikely to be an application's data, unlike `users` or `20240131`. */
+function fileNamesOf({ name }: Step): string[] {
+  if (name === null) return [];
+  const stem = stemOf(name);
+  const names = [stem, `${stem}.sql`, baseNameOf(foldCase(name))];
+  return [...new Set(names)].filter((one) => one.endsWith(".sql") || (/\d/.test(one) && keyOf(one).description !== ""));
+}
+
 function keyOf(name: string): FileKey {
-  const path = name.toLowerCase().replace(/(?:[./]up|\/migration)?\.sql$/, "");
-  const stem = path.slice(path.lastIndexOf("/") + 1);
+  const stem = stemOf(name.toLowerCase());
   const [prefix = "", version = ""] = versionPattern.exec(stem) ?? [];
   const numbers = version.replaceAll("-", "").match(/\d+/g) ?? [];
   return {
@@ -84,6 +97,7 @@ interface Comparison {
   readonly certainCount: number;
   /** Whether the steps reach as far as the journal does. */
   readonly isComplete: boolean;
+  readonly isCandidate: boolean;
 }
 
 const isSame = (a: FileKey, b: FileKey): boolean => a.version === b.version && a.description === b.description;
@@ -91,11 +105,23 @@ const isTimestamp = (version: string): boolean => Number(version) > 10_000_000;
 const identifies = (entry: Entry, key: FileKey): boolean =>
   entry.version === key.version && (isTimestamp(key.version) || (key.description !== "" && isSame(entry, key)));
 
-function compare({ table, entries: rows }: Journal, steps: readonly Step[]): Comparison {
+/** In an unknown table, a date may be the day of a run and a small number an id, so only a whole name or a full timestamp counts. */
+function namesFile(entry: Entry, key: FileKey): boolean {
+  if (entry.version !== key.version) return false;
+  if (entry.description === "" && Number(key.version) > 1e9) return true;
+  return isSame(entry, key) && (key.description !== "" || /\d\.sql$/.test(entry.name));
+}
+
+/** Returns null for a candidate that names none of the steps. */
+function compare({ table, entries: rows, isCandidate }: Journal, steps: readonly Step[]): Comparison | null {
   let entries = rows.map((row): Entry => ({ ...row, ...keyOf(row.name) }));
   let keys = steps.map(({ name }) => keyOf(name ?? ""));
   let matchedBy: Comparison["matchedBy"];
-  const certainCount = keys.findLastIndex((key) => entries.some((entry) => identifies(entry, key))) + 1;
+  const matches = isCandidate ? namesFile : identifies;
+  const certainCount = keys.findLastIndex((key) => entries.some((entry) => matches(entry, key))) + 1;
+  if (isCandidate && certainCount === 0) return null;
+  if (isCandidate)
+    entries = entries.filter((entry) => entry.description !== "" || keys.some((key) => matches(entry, key)));
   if (certainCount > 0) matchedBy = "name";
   else if (keys[0]?.version) {
     matchedBy = entries.some(({ description }) => description === "") ? "number" : "number despite name";
@@ -114,7 +140,7 @@ function compare({ table, entries: rows }: Journal, steps: readonly Step[]): Com
   }
   while (states.at(-1) === "absent") states.pop();
   const isComplete = entries.every((entry) => keys.some(({ version }) => version >= entry.version));
-  return { table, states, matchedBy, certainCount, isComplete };
+  return { table, states, matchedBy, certainCount, isComplete, isCandidate };
 }
 
 /** An entry that stands for all earlier steps keeps its version, which is the only hint of their number. */
@@ -161,14 +187,16 @@ async function concernsSteps(
 
 /** Returns what contradicts the baseline, assuming that the journal is about these steps. */
 function refusalOf(
-  { table, states, matchedBy, isComplete }: Comparison,
+  { table, states, matchedBy, isComplete, isCandidate }: Comparison,
   steps: readonly Step[],
   baseline = 0,
 ): string | null {
   const nameAt = (index: number): string => steps[index]?.name ?? `step ${index + 1}`;
   const count = states.length;
   const last = nameAt(count - 1);
-  const ifNew = matchedBy === "name" ? "" : "; if these steps are all new, pass -baseline 0";
+  // We can't tell how an unknown tool marks a step that has failed or was undone.
+  const ifFewer = isCandidate ? "; if it has had fewer steps, pass their number with -repair" : "";
+  const ifNew = matchedBy === "name" ? ifFewer : "; if these steps are all new, pass -baseline 0";
   // A baseline vouches for the steps that ran before the journal began.
   const first = states.findIndex((state) => state !== "absent");
   const gap = states.indexOf("absent", baseline >= first ? first : 0);

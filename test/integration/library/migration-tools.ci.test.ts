@@ -61,6 +61,12 @@ describe.each([
     plain.map((name) => `2024-01-31-12${name.replace(".", "/up.")}`),
     table("__diesel_schema_migrations", "version")("('20240131120001'), ('20240131120002')"),
   ],
+  [
+    "yoyo, with a rollback",
+    plain,
+    `${table("_yoyo_migration", "migration_id")("('0001_init'), ('0002_in_cents')")};
+    ${table("_yoyo_log", "migration_id")("('0003_mail')")}`,
+  ],
   ["sql-migrate", plain, table("gorp_migrations", "id")("('0001_init.sql'), ('0002_in_cents.sql')")],
   [
     "Postgrator",
@@ -184,4 +190,25 @@ test("an application's own user_version does not hide what the other tool has ap
   await expect(db.migrate(named(plain))).rejects.toThrow("-repair 2");
   await db.migrate(named(plain), { repair: 2 });
   expect(await db.query("SELECT cents, mail FROM guest")).toEqual([{ cents: 500, mail: null }]);
+});
+
+test.each([
+  ["_migrations", "id, name", "(7, '0001_init.sql'), (8, '0002_in_cents.sql')", plain],
+  [`"Ada's log"`, '"the file", value', "('db/0001_init.sql', x'ff'), ('db\\0002_IN_CENTS.sql', NULL)", plain],
+  ["settings", "key", "('0001_init'), ('3'), ('0002_in_cents')", plain],
+  ["applied", "file", "('1.sql'), ('2.sql')", ["1.sql", "2.sql", "3.sql"]],
+  ["refinery_schema_history", "version, name", "(1, 'init'), (2, 'in_cents')", plain],
+  ["schema_migrations", "id", "(20240131120001), (20240131120002)", dated],
+  ["migrations", "name", "('init'), ('cents')", ["init", "cents", "mail"]],
+])("the unlisted journal %s is recognized by the files that it names", async (name, columns, rows, names) => {
+  const db = await migratedBy(table(name, columns)(rows));
+  await expect(db.migrate(named(names))).rejects.toThrow(`${names[1]}: pass -baseline 2 `);
+  await db.migrate(named(names), { baseline: 2 });
+  expect(await db.query("SELECT * FROM guest")).toEqual([{ name: "Ada", cents: 500, mail: null }]);
+});
+
+test.each(["mail", "1_mail.sql", "1.sql", "2024-01-31_mail.sql"])("ordinary data is no journal of %s", async (name) => {
+  const db = await migratedBy(`${table("channel", "id, name")("(1, 'mail'), (2, 'phone')")};
+    ${table("bird_migrations", "id, day")("(1, '2024-01-31'), (2, NULL)")}; CREATE VIRTUAL TABLE words USING fts5(text)`);
+  expect(await db.migrate(named([name], scripts.slice(2)))).toMatchObject({ to: 1 });
 });
