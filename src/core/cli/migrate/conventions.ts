@@ -95,6 +95,8 @@ export const plainWords = {
   up: /^[-=*#@+[/\s]+(?:migrat(?:e|ion):? )?up(?: migration| script)?(?:[-=*#:\]/\s]*$|\s*[:(]| - )/i,
   /** `-- Down`, `-- ==== DOWN MIGRATION ====` */
   down: /^[-=*#@+[/\s]+(?:migrat(?:e|ion):? )?down(?: migration| script)?[-=*#:\]/\s]*$/i,
+  /** `-- Up` or `-- Down` as the npm package sqlite writes them, without a colon or a description. */
+  bare: /^\W+(?:up|down)(?: migration)?[^\w:]*$/i,
   /** `-- Down: drop the notes` */
   likelyDown: /^[-=*#@+[\s]+down(?: migration| script)?(?:\s*[:(]| [-/] )/i,
   /** `-- Rollback`, `-- Undo script:`, in lower case */

@@ -23,6 +23,23 @@ export function flywayKey(name: string): string {
   return flyway.snapshot.test(name) ? `V${version} ~` : `${name[0]}${version} ${name}`;
 }
 
+/** Writes a leading date and its time as 14 digits, whatever separates their parts. */
+export const timestampKey = (name: string): string =>
+  name.replace(/^(?:19|20)\d\d(?:[-_]?\d\d){2}(?:(?:[-_T]?\d\d){2,3})?(?!\d)/, (date) =>
+    date.replace(/\D/g, "").padEnd(14, "0"),
+  );
+
+export const isMarkedAsUndo = (name: string): boolean =>
+  allConventions.some(({ undoFile }) => undoFile?.test(name.toLowerCase()));
+
+const numberOf = (name: string): string | undefined => /\d+(?:[-_.]\d+)*/.exec(name)?.[0];
+
+/** Returns whether a file undoes a step by a tool's rule, rather than by our reading of its name. */
+export const isCertainUndo = (name: string, steps: readonly string[]): boolean =>
+  conventions.golangMigrate.undoFile.test(name) ||
+  (/^U\d/.test(name) && steps.includes(`V${name.slice(1)}`)) ||
+  (isMarkedAsUndo(name) && steps.some((step) => numberOf(step) === numberOf(name)));
+
 const wordsOf = (name: string): readonly string[] =>
   name
     .slice(0, -".sql".length)
@@ -45,7 +62,7 @@ export function undoFiles(names: readonly string[]): ReadonlySet<string> {
       (at) => plainWords.downInName.test(words.at(at) ?? "") && wholeNames.has(words.toSpliced(at, 1).join(" ")),
     );
   const isUndo = (name: string): boolean =>
-    allConventions.some(({ undoFile }) => undoFile?.test(name.toLowerCase())) ||
+    isMarkedAsUndo(name) ||
     stemsOf(name, plainWords.downInName).some((stem) => upStems.has(stem)) ||
     extendsOther(wordsOf(name));
   return new Set(names.filter(isUndo));
@@ -55,6 +72,5 @@ export function undoFiles(names: readonly string[]): ReadonlySet<string> {
 export function seeminglyUndone(name: string, names: readonly string[]): readonly string[] {
   if (!/^(?:\d+[-_]down\.sql$|(?:rollback|undo|down)[-_]\d)|[-_](?:rollback|undo)\.sql$/.test(name.toLowerCase()))
     return [];
-  const numberOf = (text: string): string | undefined => /\d+(?:[-_.]\d+)*/.exec(text)?.[0];
   return names.filter((other) => other !== name && numberOf(other) !== undefined && numberOf(other) === numberOf(name));
 }

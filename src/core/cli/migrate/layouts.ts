@@ -2,7 +2,16 @@
 import { messageOf } from "../../base/mod.ts";
 import { FileError, type Files, readText } from "../../ports/mod.ts";
 import { allConventions, conventions } from "./conventions.ts";
-import { flywayKey, isFlyway, isSqlFile, sortedByNumbers, undoFiles } from "./file-names.ts";
+import {
+  flywayKey,
+  isCertainUndo,
+  isFlyway,
+  isMarkedAsUndo,
+  isSqlFile,
+  sortedByNumbers,
+  timestampKey,
+  undoFiles,
+} from "./file-names.ts";
 import { onlyAdds } from "./undoing.ts";
 
 export type Reader = Pick<Files, "exists" | "list" | "open">;
@@ -12,6 +21,8 @@ export interface Layout {
   readonly names: readonly string[];
   /** Completes "is skipped, because" for any other SQL file. */
   readonly skipReason: string;
+  /** The files that are left out only because their names suggest that they undo a step. */
+  readonly presumedUndo?: readonly string[];
   /** What releases without a record took for the steps, if that can differ. */
   readonly countedNames?: readonly string[];
 }
@@ -72,17 +83,15 @@ function nestedLayout(files: Reader, dir: string, strays: readonly string[]): La
     throw new Error(
       `expected either NAME.sql or NAME/${file} in ${dir}, found both: move ${rival} into a subdirectory`,
     );
-  // Prisma orders its directories as text, and Diesel ignores the dashes in their timestamps.
-  const withoutDashes = (name: string): string => name.replace(/^(\d{4})-(\d\d)-(\d\d)-(?=\d{6})/, "$1$2$3");
-  const ordered = file === prisma.nestedFile ? steps : sortedByNumbers(steps, withoutDashes);
+  // Prisma orders its directories as text.
+  const ordered = file === prisma.nestedFile ? steps : sortedByNumbers(steps, timestampKey);
   return { names: ordered.map((name) => `${name}/${file}`), skipReason: `the steps are the files NAME/${file}` };
 }
 
 /** Returns whether a file like `1_thumbs_down.sql` is a step despite `1_thumbs_up.sql`. Neither undoes the other if both only add. */
 function isSiblingStep(files: Reader, dir: string, name: string, scripts: readonly string[]): boolean {
   const adds = (script: string): boolean => onlyAdds(readText(files, `${dir}/${script}`) ?? "");
-  const isMarkedByTool = undoFiles([name]).has(name);
-  if (isMarkedByTool || !adds(name)) return false;
+  if (isMarkedAsUndo(name) || !adds(name)) return false;
   return scripts.filter((other) => undoFiles([name, other]).has(name)).every(adds);
 }
 
@@ -98,20 +107,20 @@ function flatLayout(files: Reader, dir: string, all: readonly string[]): Layout 
   return {
     names: sortedByNumbers(names, isFlyway(names) ? flywayKey : undefined),
     skipReason: "it is in a subdirectory",
+    presumedUndo: [...undoing].filter((name) => !isCertainUndo(name, names)),
     countedNames: sortedByNumbers(scripts.filter((name) => !golangMigrate.undoFile.test(name))),
   };
 }
 
-/** Returns the relative paths of the SQL files in and below a directory, except for those that undo a step. */
+/** Returns the relative paths of the SQL files in and below a directory, except for those that a tool marks as undoing a step. */
 export function sqlFilesBelow(files: Reader, dir: string, depth = 0): readonly string[] {
   if (depth > searchDepthMax) return [];
   try {
     const names = files.list(dir).filter(isSqlFile);
-    const undoing = undoFiles(names);
     const deeper = subdirectories(files, dir).flatMap((name) =>
       sqlFilesBelow(files, `${dir}/${name}`, depth + 1).map((path) => `${name}/${path}`),
     );
-    return [...names.filter((name) => !undoing.has(name)), ...deeper];
+    return [...names.filter((name) => !isCertainUndo(name, names)), ...deeper];
   } catch (error) {
     // A subdirectory that we may not read, such as `lost+found`, must not stop a deployment.
     if (error instanceof FileError) return [];

@@ -4,7 +4,7 @@
  */
 import { codeOf, statementRanges, type Token, tokenAt, wordOf } from "../../sql/words/mod.ts";
 import { plainWords } from "./conventions.ts";
-import { mayUndo } from "./undoing.ts";
+import { mayUndo, onlyAdds } from "./undoing.ts";
 
 /** A `doubtful` comment stops the step. A `lookalike` only reads like a marker, so the SQL after it runs with a warning. */
 export type Marker = "up" | "down" | "doubtful" | "lookalike";
@@ -25,16 +25,20 @@ interface Context {
 const verb =
   /^(?:alter|analyze|begin|commit|create|delete|drop|insert|pragma|reindex|replace|savepoint|select|update|vacuum|with|;)$/;
 const removal = /^(?:(?:pragma|begin)[^;]*; )*(?:drop|delete|alter [^;]* drop)\b/;
+const statementStart =
+  /^(?:(?:create|drop|alter) (?:unique |virtual )?(?:table|index|view|trigger)|delete from|(?:insert|replace) (?:into|or)|update \S+ set) /;
 
 /** Returns the meaning of those comments that are markers. */
 export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyMap<Token, Marker> {
   const { up, down, likelyDown, rollback, unlikelyDown } = plainWords;
-  const candidates = comments.filter(
+  const worded = comments.filter(
     (comment) =>
       [up, down, likelyDown, rollback, unlikelyDown].some((words) => words.test(comment.text.toLowerCase())) &&
       isBetweenStatements(sql, comment),
   );
-  const firstUp = candidates.find(({ text }) => up.test(text));
+  const ups = worded.filter(({ text }) => up.test(text));
+  const [firstUp] = ups;
+  const candidates = worded.filter((comment) => ups.includes(comment) || !isNote(sql, comment, ups));
   const lastDown = candidates.findLast(({ text }) => down.test(text));
   const markers = new Map<Token, Marker>();
   let isDown = false;
@@ -52,6 +56,26 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
     isDown = marker === "down" || marker === "doubtful";
   }
   return markers;
+}
+
+/** Returns whether a comment such as `-- Down:` only heads other comments, which describe how to undo the step. */
+function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[]): boolean {
+  const up = ups.findLast((one) => one.start < start);
+  // The down section comes first in this file.
+  if (up === undefined && ups.length > 0) return false;
+  const remarks = sql
+    .slice(start, tokenAt(sql, end)?.start)
+    .split(/[:\n]/)
+    .slice(1)
+    .map((line) => line.replace(/^\W+/, ""));
+  const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
+  const deletesRows = /^(?:drop table|delete|alter [^;]* drop)\b/.test(codeOf(sql.slice(end)));
+  // These may be the markers of an empty step, and skipping with a warning keeps the data.
+  if (deletesRows && [up?.text ?? "", text].every((one) => plainWords.bare.test(one))) return false;
+  // As a marker, a comment in the header would leave nothing of the step.
+  const isInHeader = tokenAt(sql.slice(0, start), up?.end ?? 0) === null;
+  if (isInHeader) return quotesSql || (text.includes(":") && remarks.some((line) => line !== ""));
+  return quotesSql && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
 }
 
 function contextOf(sql: string, comment: Token, firstUp: Token | undefined, hasClearDown: boolean): Context {

@@ -1,4 +1,3 @@
-import { messageOf } from "../../base/mod.ts";
 import { connect, type Fetch } from "../../client/http/mod.ts";
 import { bool, flagsText, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
 import type { ClientTls, HttpClient, RuntimePorts } from "../../ports/mod.ts";
@@ -82,8 +81,8 @@ function jobOf({ values, given }: Flags): MigrationJob {
 }
 
 function loginHint(error: unknown, url: string, token: string | undefined): string {
-  if (!/authorized|token/i.test(messageOf(error)) || Object(error).stepLine !== undefined || url.includes("@"))
-    return "";
+  const { code, stepLine } = Object(error);
+  if (!["UNAUTHORIZED", "SQLITE_AUTH"].includes(code) || stepLine !== undefined || url.includes("@")) return "";
   return token
     ? "\ncheck that the token in QUOLITE_TOKEN is valid and has the permissions"
     : "\nset QUOLITE_TOKEN, or put USER:PASSWORD@ into -url";

@@ -1,7 +1,8 @@
 /** Cuts the SQL that undoes a step out of its file. Only comments are markers, so the same words in a string mean nothing. */
 import { type Token, tokenAt } from "../../sql/words/mod.ts";
-import { allConventions, type Convention, conventions } from "./conventions.ts";
+import { allConventions, type Convention, conventions, plainWords } from "./conventions.ts";
 import { type Marker, plainMarkers } from "./plain-markers.ts";
+import { mayUndo } from "./undoing.ts";
 
 export interface UpSection {
   /** The SQL that applies the step, on its original lines. */
@@ -22,7 +23,7 @@ export function upSection(file: string): UpSection {
   if (markers.size === 0) return { sql: file, refusal: null, warnings: [], convention, hasDown: false };
   const sql = withoutDown(text, markers, convention);
   const refusal = markerRefusal(text, markers, convention) ?? (convention ? directiveRefusal(sql, convention) : null);
-  const warnings = markerWarnings(text, markers, convention);
+  const warnings = markerWarnings(text, markers, sql);
   return { sql, refusal, warnings, convention, hasDown: [...markers.values()].includes("down") };
 }
 
@@ -76,31 +77,44 @@ function conventionOf(comments: readonly Token[]): Convention | undefined {
   );
 }
 
+const isToolsDown = ({ text }: Token): boolean => allConventions.some(({ down }) => down?.test(text.toLowerCase()));
+
 function markersOf(text: string, comments: readonly Token[]): ReadonlyMap<Token, Marker> {
   const markers = new Map<Token, Marker>();
   for (const comment of comments) {
     if (allConventions.some(({ up }) => up?.test(comment.text))) markers.set(comment, "up");
-    if (allConventions.some(({ down }) => down?.test(comment.text.toLowerCase()))) markers.set(comment, "down");
+    if (isToolsDown(comment)) markers.set(comment, "down");
   }
   return [...markers.values()].includes("down") ? markers : new Map([...plainMarkers(text, comments), ...markers]);
 }
 
-const lineOf = (text: string, { start }: Token): string => `line ${text.slice(0, start).split("\n").length}`;
+const lineAt = (text: string, offset: number): number => text.slice(0, offset).split("\n").length;
+const lineOf = (text: string, { start }: Token): string => `line ${lineAt(text, start)}`;
+
+/** Names the lines from the first SQL after `offset` to the end of the text. Returns null if there are only comments. */
+export function linesWithSql(text: string, offset: number): string | null {
+  const token = tokenAt(text, offset);
+  if (token === null) return null;
+  const first = lineAt(text, token.start);
+  const last = lineAt(text, text.trimEnd().length);
+  return first === last ? `line ${first}` : `lines ${first} to ${last}`;
+}
 
 const markerCure = 'mark the sections with "-- migrate:up" and "-- migrate:down", or reword the comment';
 
-/** Reports the comments whose meaning was inferred from the SQL around them. */
-function markerWarnings(
-  text: string,
-  markers: ReadonlyMap<Token, Marker>,
-  convention: Convention | undefined,
-): readonly string[] {
-  const hasSections = convention !== undefined || [...markers.values()].includes("up");
+/** Reports the comments whose meaning is a guess. A tool's marker is none, nor is a bare `-- Down` that undoes a bare `-- Up`. */
+function markerWarnings(text: string, markers: ReadonlyMap<Token, Marker>, upSql: string): readonly string[] {
+  const ups = [...markers.keys()].filter((token) => markers.get(token) === "up");
+  const areBare = ups.length > 0 && [...markers.keys()].every((token) => plainWords.bare.test(token.text));
   return [...markers].flatMap(([token, marker]) => {
     const found = `${lineOf(text, token)} has "${token.text}"`;
     if (marker === "lookalike")
       return `${found}, but the SQL after it doesn't seem to undo the step, and runs: ${markerCure}`;
-    return marker === "down" && !hasSections ? `${found}, so the SQL after it is skipped: ${markerCure}` : [];
+    if (marker !== "down" || isToolsDown(token)) return [];
+    const untilUp = text.slice(0, ups.find(({ start }) => start > token.start)?.start);
+    const lines = linesWithSql(untilUp, token.end);
+    if (lines === null || (areBare && mayUndo(untilUp.slice(token.end), upSql))) return [];
+    return `${found}, so the SQL after it is skipped (${lines}): ${markerCure}`;
   });
 }
 

@@ -2,7 +2,7 @@ import { readScript, withLineFeeds } from "../shell/mod.ts";
 import { type Convention, conventions } from "./conventions.ts";
 import { isFlyway, isSqlFile, seeminglyUndone } from "./file-names.ts";
 import { type Layout, layoutOf, type Reader, sqlFilesBelow } from "./layouts.ts";
-import { type UpSection, upSection } from "./sections.ts";
+import { linesWithSql, type UpSection, upSection } from "./sections.ts";
 import { mayUndo } from "./undoing.ts";
 
 export interface DirectoryStep {
@@ -37,7 +37,7 @@ export function readDirectory(files: Reader, dir: string): Directory {
   const usesFlyway = isFlyway(layout.names);
   const skipReasons = skipReasonsOf(read, usesFlyway);
   const steps: DirectoryStep[] = [];
-  const warnings: string[] = [];
+  const warnings = (layout.presumedUndo ?? []).flatMap((name) => presumedUndoWarning(files, dir, name) ?? []);
   for (const { name, sql, refusal, warnings: ownWarnings = [] } of read) {
     if (skipReasons.has(name)) {
       warnings.push(`${name} is skipped, because ${skipReasons.get(name)}`);
@@ -77,6 +77,13 @@ function readStepFile(files: Reader, dir: string, name: string): StepFile {
   return { ...section, name, warnings: section.warnings.concat(script.problem ?? []) };
 }
 
+function presumedUndoWarning(files: Reader, dir: string, name: string): string | null {
+  const lines = linesWithSql(withLineFeeds(readScript(files, `${dir}/${name}`)?.text ?? ""), 0);
+  if (lines === null) return null;
+  const cure = "end its name with .down.sql if it does, or else give it a number and a name of its own";
+  return `${name} is skipped (${lines}), because its name suggests that it undoes a step: ${cure}`;
+}
+
 /** Refuses a file if both its name and its SQL suggest that it undoes another, and warns if only its name does. */
 function withNameChecked(file: StepFile, all: readonly StepFile[]): StepFile {
   const suspects = seeminglyUndone(
@@ -109,10 +116,13 @@ function skipReasonsOf(read: readonly StepFile[], usesFlyway: boolean): Readonly
 }
 
 /** Returns one warning for each stray file, and one for each subdirectory with such files. */
-function skippedFileWarnings(paths: readonly string[], { names, skipReason }: Layout): readonly string[] {
-  const steps = new Set(names);
+function skippedFileWarnings(
+  paths: readonly string[],
+  { names, skipReason, presumedUndo = [] }: Layout,
+): readonly string[] {
+  const known = new Set([...names, ...presumedUndo]);
   const groups = Map.groupBy(
-    paths.filter((path) => !steps.has(path)),
+    paths.filter((path) => !known.has(path)),
     (path) => path.split("/")[0],
   );
   return [...groups].map(([top, [first, ...others]]) => {

@@ -127,3 +127,28 @@ test.each([
   const { sql, refusal, warnings } = upSection(`${up}\n-- Down\n${down}`);
   expect([sql.trim(), refusal, warnings]).toEqual([up, null, [expect.stringMatching(/^line 2 .* is skipped/)]]);
 });
+
+test.each([
+  "-- Up: unique addresses\n-- Down:\n--   DROP INDEX j;\n\nDROP INDEX i; CREATE UNIQUE INDEX j ON a(x)",
+  "-- Up\r\n-- Down\r\n/* drop table a */\r\nCREATE TABLE a(x)",
+  "-- Down:\n-- CREATE INDEX i ON a(x)\nDROP INDEX i",
+  "-- Up: tidy\n-- Down:\n--   not possible\nDELETE FROM a",
+  "PRAGMA foreign_keys=ON;\n-- Up: tidy\n-- Down: CREATE INDEX i ON a(x)\nDROP INDEX i",
+  "-- Up\nCREATE TABLE a(x);\n-- Down:\n-- DROP TABLE a;\nCREATE TABLE b(x);\n-- Down:\n-- DROP TABLE b;",
+])("%j only has a note about undoing, and runs whole", (sql) => {
+  expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [] });
+});
+
+test.each([
+  ["-- Up\n-- Down\n-- drop table a\nDROP TABLE a", "line 4"],
+  ["-- Up\nCREATE TABLE b(x);\n-- Down\n-- DROP TABLE b;\nDROP TABLE a", "line 5"],
+  ["-- Up\nCREATE TABLE a(x);\n-- Rollback\n\nDROP TABLE a;\nSELECT 1;\n", "lines 5 to 6"],
+  ["-- +goose Up\nCREATE TABLE a(x);\n-- Down\nDROP TABLE a", "line 4"],
+  ["-- Down:\n-- DROP INDEX i;\nDROP TABLE a;\n-- Up:\nCREATE TABLE a(x)", "line 3"],
+  ["-- Up\nCREATE TABLE a(x);\n-- Down\n-- DROP INDEX i;\nDROP TABLE a", null],
+  ["-- migrate:up\n-- migrate:down\n-- DROP INDEX i;\nDROP TABLE a", null],
+])("the lines that %j leaves out by a guess: %s", (file, lines) => {
+  const { sql, warnings } = upSection(file);
+  expect(sql).not.toContain("DROP TABLE a");
+  expect(warnings).toEqual(lines === null ? [] : [expect.stringContaining(`is skipped (${lines})`)]);
+});

@@ -25,11 +25,12 @@ test.each([
   ["golang-migrate and sqlx", "1_a.up.sql 2_b.sql", "1_a.down.sql"],
   ["Postgrator", "001.do.sql 002.do.b.sql", "001.undo.sql 002.undo.other.sql"],
   ["yoyo", "0001.a.sql", "0001.a.rollback.sql __init__.py"],
-  ["pairs", "1_a_up.sql 2-b.sql 3_up_c.sql 4_d.sql", "1_a_down.sql 2-b-DOWN.sql 3_down_c.sql rollback_4_d.sql"],
   ["ordinary words", "1_add_down_payment.sql 1_add_payment.sql 2_thumbs_up.sql 3_thumbs_down.sql 4_undo.sql", "a.md"],
   ["names like hooks", "B1__a.sql beforeMigrate.sql bootstrap.sql", "a.md"],
   ["Prisma", "10_a/migration.sql 2_b/migration.sql", "migration_lock.toml 2_b/down.sql meta/notes.txt"],
   ["Diesel", "20170101000000_a/up.sql 2018-01-01-000000_b/up.sql", "20170101000000_a/down.sql"],
+  ["mixed dates", "2018-01-14-171611_a/up.sql 2024-03-13-090000_b/up.sql 2024-03-13_170000_c/up.sql", "a.md"],
+  ["short dates", "20180114171611_a/up.sql 2019-01-01_b/up.sql 20200101_1200_c/up.sql", "a.md"],
   ["numbered directories", "2-a/up.sql 10-b/up.sql", "2-a/down.sql"],
   ["Flyway", "V1__a.sql V1.1__b.sql V1_2__c.sql V1.10.sql V10__d.sql R__a.sql R__a_b.sql", "U1__z.sql U1.10.sql"],
 ])("%s: the steps are %s", (_, steps, ignored) => {
@@ -37,6 +38,19 @@ test.each([
   expect(namesOf(directory)).toBe(steps);
   expect(directory.warnings).toEqual([]);
   expect(directory.steps.filter(({ refusal }) => refusal)).toEqual([]);
+});
+
+test.each([
+  ["1_a_up.sql", "1_a_down.sql"],
+  ["2-b.sql", "2-b-DOWN.sql"],
+  ["3_up_c.sql", "3_down_c.sql"],
+  ["4_d.sql", "rollback_4_d.sql"],
+  ["5_e.sql", "5_e_revert.sql"],
+  ["6.f.sql", "7.rollback.sql"],
+])("beside %s, a warning names the skipped lines of %s", (step, undo) => {
+  const directory = read(`${step} ${undo}`, { [undo]: "-- Why\nDROP TABLE a;\nDROP TABLE b;\n" });
+  expect(namesOf(directory)).toBe(step);
+  expect(directory.warnings).toEqual([expect.stringContaining(`${undo} is skipped (lines 2 to 3)`)]);
 });
 
 const journal = { "meta/_journal.json": '\ufeff{"entries":[{"tag":"1_b"},{"tag":"1_a"}]}' };
