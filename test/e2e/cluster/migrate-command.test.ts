@@ -79,6 +79,11 @@ test("the commands of docs/migrations.md take a directory through a merge and a 
   expect(await shell.run(tenants)).toMatch(/0310_cents.sql +pending in 2\n2 to migrate.*2 migrated to version 2/s);
   const refusal = await shell.run(`${merge.trim()} 2>&1 || echo "exit code $?"`);
   expect(refusal).toMatch(/0305_tags.sql is new, but comes before 0310_cents.sql.*exit code 1/s);
-  expect(await shell.run(outOfOrder)).toContain("migrated from version 2 to 3");
-  expect(await shell.run(squash)).toContain("now at version 1: 1 recorded as applied, 0 newly run");
+  expect(await shell.run(outOfOrder)).toMatch(/migrated from version 2 to 3.*2 migrated to version 3/s);
+  expect(await shell.run(squash)).toMatch(
+    /now at version 1: 1 recorded as applied, 0 newly run.*2 migrated to version 1/s,
+  );
+  const misnamed = await shell.run(`${merge.trim().replace("0305_tags", "0306_tokens")} 2>&1 || true`);
+  expect(misnamed).toContain("0306_tokens.sql is new");
+  expect(misnamed).not.toContain("QUOLITE_TOKEN");
 });
