@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/mod.ts";
 import { connect, type Fetch } from "../../client/http/mod.ts";
 import { bool, flagsText, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
 import type { ClientTls, HttpClient, RuntimePorts } from "../../ports/mod.ts";
@@ -82,7 +83,9 @@ function jobOf({ values, given }: Flags): MigrationJob {
 
 function loginHint(error: unknown, url: string, token: string | undefined): string {
   const { code, stepLine } = Object(error);
-  if (!["UNAUTHORIZED", "SQLITE_AUTH"].includes(code) || stepLine !== undefined || url.includes("@")) return "";
+  // `connect` gives all of its errors the same code.
+  const isDenied = ["UNAUTHORIZED", "SQLITE_AUTH"].includes(code) || /^unauthorized(?::|$)/i.test(messageOf(error));
+  if (!isDenied || stepLine !== undefined || url.includes("@")) return "";
   return token
     ? "\ncheck that the token in QUOLITE_TOKEN is valid and has the permissions"
     : "\nset QUOLITE_TOKEN, or put USER:PASSWORD@ into -url";
