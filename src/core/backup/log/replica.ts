@@ -1,5 +1,5 @@
 import { joinBytes, type Outcome } from "../../base/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
+import { type Clock, unlessAborted } from "../../ports/mod.ts";
 import {
   encodeLtxHeader,
   type LtxHeader,
@@ -26,6 +26,8 @@ const tailBytesMin = 4096;
 const readsMax = 8;
 /** The label of an encrypted file lists up to this many pages. A larger file counts as having changed all of them. */
 const labelPagesMax = 16_384;
+/** After a failed read, a bucket is asked for its time with writes for this long. They cost more than reads. */
+const readPauseMs = 60_000;
 const pagesAt = ltxHeaderBytes + 4;
 
 export interface StoredHeader extends LtxHeader {
@@ -77,6 +79,8 @@ export class BackupReplica {
   readonly chargesRequests: boolean;
   readonly #place: ReplicaPlace;
   readonly #recipients: Recipients | null;
+  /** Monotonic time until which the bucket is taken to refuse reads. */
+  #unreadableUntilMs = Number.NEGATIVE_INFINITY;
 
   /** With `recipients`, new files are encrypted. */
   constructor(place: ReplicaPlace, recipients: Recipients | null = null) {
@@ -90,12 +94,11 @@ export class BackupReplica {
   async probe(signal: AbortSignal, warn: (text: string) => void): Promise<string | null> {
     const { store, layout } = this.#place;
     const key = layout.ownKey(probeFile);
-    const put = (): Promise<"stored" | "exists"> => store.put(key, new Uint8Array(0), { ifAbsent: true }, signal);
     const unfit = (fault: string): string =>
       `the store ${fault}, so two leaders could damage the replica. Use another store, or -auto-backup`;
     const fault = (await store.conditionError?.(key, signal)) ?? null;
     if (fault === "unknown") return unfit("has no conditional writes (If-None-Match)");
-    if ((await put()) === "stored" && (await put()) === "stored")
+    if ((await this.#putProbe(signal)) === "stored" && (await this.#putProbe(signal)) === "stored")
       return unfit("overwrites files although it is told not to");
     // A backup with a small risk is better than no backup.
     if (fault !== null)
@@ -105,12 +108,45 @@ export class BackupReplica {
     return null;
   }
 
+  #putProbe(signal: AbortSignal): Promise<"stored" | "exists"> {
+    const { store, layout } = this.#place;
+    return store.put(layout.ownKey(probeFile), new Uint8Array(0), { ifAbsent: true }, signal);
+  }
+
+  /** Resolves once the store serves a read or answers a write. Either is enough, because a store that refuses one may still take uploads. */
+  async reach(signal: AbortSignal): Promise<void> {
+    const reached = new AbortController();
+    const stop = AbortSignal.any([signal, reached.signal]);
+    // The write is left to finish, because aborting it would leave a scratch file in a directory.
+    const write = this.#putProbe(signal).catch((error: unknown) => {
+      if (!isRefusal(error)) throw error;
+    });
+    // If both fail, the write's error is the one that explains why nothing is uploaded.
+    await Promise.any([write, this.owner(stop)]).catch(() => write);
+    reached.abort();
+  }
+
+  /** Gets any response from a bucket. One that refuses reads may still take writes, so each failure switches between the two. */
+  async #askForDate(clock: Clock, signal: AbortSignal): Promise<void> {
+    const { store, layout } = this.#place;
+    const reads = clock.monotonicMs() >= this.#unreadableUntilMs;
+    try {
+      await unlessAborted<unknown>(
+        signal,
+        reads ? store.head(layout.ownKey(probeFile), signal) : this.#putProbe(signal),
+      );
+    } catch (error) {
+      this.#unreadableUntilMs = clock.monotonicMs() + (reads ? readPauseMs : 0);
+      throw error;
+    }
+  }
+
   /** Reads a bucket's clock from the `Date` of a response, and any other from the date of a new file. Null if it tells no time. */
   async readClock(clock: Clock, signal: AbortSignal): Promise<ClockReading | null> {
     const { store, layout } = this.#place;
     const key = layout.ownKey(probeFile);
     if (store.clockAheadMs !== undefined) {
-      await store.head(key, signal);
+      await this.#askForDate(clock, signal);
       const offsetMs = clock.nowMs() + store.clockAheadMs - clock.monotonicMs();
       if (!Number.isNaN(offsetMs)) return { offsetMs, mayBeOwn: false };
     }

@@ -99,7 +99,7 @@ export class ShippingSession {
     if (end !== "undated") return end;
     // An upload would outlast a short outage, and store a date that no other clock has checked. So wait for the store, without a snapshot
     // that holds back checkpoints. A store that answers everything but the question for its time still gets the file.
-    await this.#parts.replica.owner(this.#parts.signal);
+    await this.#parts.replica.reach(this.#parts.signal);
     return (await this.#shipNewest(isWriteDue, "optional")) === "lost" ? "lost" : "done";
   }
 

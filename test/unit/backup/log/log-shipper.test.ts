@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../src/core/base/mod.ts";
 import { delay } from "../../../../src/core/ports/mod.ts";
 import { MemoryStore } from "./memory-store.ts";
-import { filesIn, ModelLog, restore } from "./model-log.ts";
+import { filesIn, headerOf, ModelLog, restore } from "./model-log.ts";
 import { checkReplica, copyOf, leaderOf, ship, shippedCluster, time, write } from "./shipping-fixture.ts";
 
 test("the log shipper uploads one file for each interval with changes, and none for an idle interval", async () => {
@@ -27,6 +27,31 @@ test("the log shipper uploads one file for each interval with changes, and none 
   await shipper.finish(5_000);
   expect(checkReplica(store, log)).toEqual([1, 3, 4]);
   expect(lines).toEqual(["replicating to memory every 1s", "shipping the whole database (1.5 kB) to memory"]);
+});
+
+test.for([
+  ["bucket", "refuses", /^(?:head|get|list|remove)/],
+  ["bucket", "refuses", /^head/],
+  ["bucket", "refuses", /^get/],
+  ["bucket", "never answers", /^(?:head|get)/],
+  ["directory", "refuses", /^(?:head|get|list|remove)/],
+] as const)("a %s that %s %s keeps getting every upload", async ([kind, fault, calls]) => {
+  const store = Object.assign(new MemoryStore(time.clock.nowMs), kind === "bucket" ? { clockAheadMs: 0 } : {});
+  store.chargesRequests = true;
+  const log = new ModelLog();
+  const node = leaderOf(log);
+  const { shipper } = ship(store, node);
+  const failure = fault === "refuses" ? "refused" : new Promise<never>(() => undefined);
+  for (let count = 1; count <= 5; count++) {
+    write(log, [1], 3);
+    node.catchUp();
+    await time.pass(4_000);
+    expect(checkReplica(store, log)).toHaveLength(count);
+    store.next = (call) => (calls.test(call) ? failure : "answered");
+  }
+  const unconfirmed = filesIn(store).filter((file) => headerOf(store, file).secondOpinionMs === null);
+  if (kind === "bucket") expect(unconfirmed).toEqual([]);
+  await shipper.finish(0);
 });
 
 test("three nodes that all act as leader upload one gapless chain of backup files, despite object store faults", async () => {
