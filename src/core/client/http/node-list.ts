@@ -1,9 +1,6 @@
 import { nextNode } from "../protocol/mod.ts";
 import { RemoteNode, type WebPorts } from "./remote-node.ts";
 
-/** The silence after which a node is considered dead, with and without another node to fail over to. */
-const silenceMsMax = { several: 4_000, alone: 30_000 };
-
 /** A member in the response of `/nodes`. An unreachable one has no URL. */
 interface Member {
   readonly id: string;
@@ -32,7 +29,7 @@ export class NodeList {
   }
 
   #create(url: string): RemoteNode {
-    return new RemoteNode(url, this.#ports, () => (this.count > 1 ? silenceMsMax.several : silenceMsMax.alone));
+    return new RemoteNode(url, this.#ports, () => this.#nodes);
   }
 
   /** Fails over to the next node, unless another call has already done so. */

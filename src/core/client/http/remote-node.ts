@@ -4,6 +4,10 @@
  * While a response is silent, health checks show whether its node is alive. They use other connections, so they say nothing about one that
  * a NAT has forgotten. After a long silence the client therefore sends a probe, a request that the node delays on purpose. If the probe
  * gets heartbeats and the earlier request still gets none, the connection of that request is dead.
+ *
+ * On a slow link, health checks wait behind uploads, so a silent node gets extra time for those. If another node answers promptly, the
+ * link is clear and requests fail over without that time. The slow part might still be the node's own link, so a *patient* request, which
+ * can't be repeated or has been lost before, always waits for it.
  */
 import { heartbeats } from "../../base/protocol/mod.ts";
 import { type Entropy, withTimeLimit } from "../../ports/mod.ts";
@@ -22,6 +26,10 @@ export interface WebPorts extends SocketPorts {
   readonly renewConnections?: () => void;
 }
 
+/** The silence after which a node is considered dead, with and without another node to fail over to. */
+const silenceMsMax = { several: 4_000, alone: 30_000 };
+/** A health check that ends within this time has not waited behind uploads. */
+const promptMs = 2_000;
 /** How long a response counts as proof that a node is alive. */
 const freshMs = 1_000;
 /** A health check counts time in steps, so that an application that blocks its own event loop doesn't blame the node. */
@@ -46,6 +54,8 @@ export class Transfer extends AbortController {
   uploadBytes = 0;
   /** The most bytes that the link has been seen to need before that body is through, since concurrent uploads share it. */
   sharedBytes = 0;
+  /** Whether it gives a silent node the extra time for uploads even if the link seems clear. */
+  isPatient = false;
   /** Called after a long silence if heartbeats don't reach this client, so that the connection may be dead or alive. */
   inDoubt = (): void => undefined;
 }
@@ -61,6 +71,11 @@ export interface SilenceTimeouts {
 /** A statement may run for any length of time. */
 const endless: SilenceTimeouts = { quietMs: freshMs, checksMax: Number.POSITIVE_INFINITY };
 
+/** The results of one health check, for patient requests and for the others. Null means that the node is alive. */
+type Verdicts = Readonly<Record<"patient" | "early", Promise<Error | null>>>;
+
+const silenceError = (silentMs: number): Error => new Error(`no response for ${silentMs} ms`);
+
 /** A node or load balancer. */
 export class RemoteNode {
   readonly url: string;
@@ -68,9 +83,11 @@ export class RemoteNode {
   /** Until this time the node is taken to run a release without idempotency keys. */
   keylessUntilMs = Number.NEGATIVE_INFINITY;
   readonly #ports: WebPorts;
-  readonly #silenceMsMax: () => number;
+  readonly #nodes: () => readonly RemoteNode[];
   #lastResponseMs = Number.NEGATIVE_INFINITY;
-  #check: Promise<Error | null> | null = null;
+  #check: Verdicts | null = null;
+  /** Whether the latest health check has found that uploads don't explain the node's silence. */
+  #isLinkClear = false;
   #probe: Promise<boolean | null> | null = null;
   /** Health checks and probes in progress. */
   readonly #stops = new Set<AbortController>();
@@ -80,14 +97,23 @@ export class RemoteNode {
   /** The most concurrent requests so far, each of which may have left a connection in the pool of `fetch`. */
   #requestsMax = 0;
 
-  /** `silenceMsMax` returns the timeout of a health check. */
-  constructor(url: string, ports: WebPorts, silenceMsMax: () => number) {
+  /** `nodes` returns all nodes that the client knows. */
+  constructor(url: string, ports: WebPorts, nodes: () => readonly RemoteNode[]) {
     this.url = url;
     this.socket = new NodeSocket(url, ports, this);
     this.#ports = ports;
-    this.#silenceMsMax = () =>
-      silenceMsMax() +
-      Math.min(linkBuffer.delayMsMax, Math.floor(this.#uploadBytes / linkBuffer.bytesPerMs / stepMs) * stepMs);
+    this.#nodes = nodes;
+  }
+
+  /** How long a health check may wait behind the present uploads. */
+  get #queuedMs(): number {
+    return Math.min(linkBuffer.delayMsMax, Math.floor(this.#uploadBytes / linkBuffer.bytesPerMs / stepMs) * stepMs);
+  }
+
+  #silenceMsMax(isPatient: boolean): number {
+    // The timeout for a sole node is long enough for a full buffer.
+    if (this.#nodes().length === 1) return silenceMsMax.alone + (isPatient ? this.#queuedMs : 0);
+    return silenceMsMax.several + (isPatient || !this.#isLinkClear ? this.#queuedMs : 0);
   }
 
   /** Sends a request. With a `transfer`, `watch` also detects that its connection is dead. */
@@ -120,19 +146,51 @@ export class RemoteNode {
   }
 
   /** Returns why the node is considered dead, or null. Runs a health check unless the node has just responded. */
-  async checkHealth(): Promise<Error | null> {
+  async checkHealth(isPatient = false): Promise<Error | null> {
     if (this.#ports.clock.monotonicMs() - this.#lastResponseMs < freshMs) return null;
-    this.#check ??= this.#ping(sweepAfterMs).finally(() => {
+    this.#check ??= this.#beginCheck();
+    return isPatient ? this.#check.patient : this.#check.early;
+  }
+
+  #beginCheck(): Verdicts {
+    const { promise: early, resolve } = Promise.withResolvers<Error | null>();
+    const { clock } = this.#ports;
+    const beganMs = clock.monotonicMs();
+    let hasCheckedLink = false;
+    this.#isLinkClear = false;
+    const patient = this.#ping(sweepAfterMs, (silentMs) => {
+      if (!hasCheckedLink && silentMs >= promptMs && this.#queuedMs > 0) {
+        hasCheckedLink = true;
+        void this.#checkLink();
+      }
+      if (silentMs >= this.#silenceMsMax(false)) resolve(silenceError(silentMs));
+    }).finally(() => {
+      this.#isLinkClear ||= clock.monotonicMs() - beganMs < promptMs;
       this.#check = null;
     });
-    return this.#check;
+    void patient.then(resolve);
+    return { patient, early };
+  }
+
+  /** Finds out whether any other node answers promptly. */
+  async #checkLink(): Promise<void> {
+    const others = this.#nodes().filter((node) => node !== this);
+    const stop = new AbortController();
+    const ask = async (node: RemoteNode): Promise<void> => {
+      if ((await node.#ask(AbortSignal.any([stop.signal]))) === null) this.#isLinkClear = true;
+    };
+    const cancel = this.#ports.timers.after(promptMs, () => stop.abort());
+    this.#stops.add(stop);
+    await Promise.all(others.map(ask));
+    this.#stops.delete(stop);
+    cancel();
   }
 
   /**
    * Runs a health check. After `sweepMs` without a response it sweeps the pool: it sends enough checks at once to take every idle connection
    * and a new one. Those that stay unanswered are aborted, which closes the dead connections.
    */
-  async #ping(sweepMs: number): Promise<Error | null> {
+  async #ping(sweepMs: number, onSilence?: (silentMs: number) => void): Promise<Error | null> {
     const stop = new AbortController();
     const { promise, resolve } = Promise.withResolvers<Error | null>();
     const asked: Promise<void>[] = [];
@@ -140,10 +198,11 @@ export class RemoteNode {
     this.#stops.add(stop);
     let cancel = (): void => undefined;
     const wait = (waitedMs: number, silentMs: number, lastResponseMs: number): void => {
-      if (silentMs >= this.#silenceMsMax()) {
-        resolve(new Error(`no response for ${silentMs} ms`));
+      if (silentMs >= this.#silenceMsMax(true)) {
+        resolve(silenceError(silentMs));
         return;
       }
+      onSilence?.(silentMs);
       // Further checks follow the sweep, because earlier checks and an outage leave dead connections too.
       if (waitedMs >= sweepMs && waitedMs % freshMs === 0) {
         this.#ports.renewConnections?.();
@@ -223,6 +282,7 @@ export class RemoteNode {
   /** Waits for a response or a part of it. Aborts `stop` if the node or the connection is dead. */
   async watch<T>(work: Promise<T>, stop: Pick<AbortController, "abort">, { quietMs, checksMax } = endless): Promise<T> {
     const { timers, clock } = this.#ports;
+    const isPatient = stop instanceof Transfer && stop.isPatient;
     let isWaiting = true;
     let checks = 0;
     const check = async (): Promise<void> => {
@@ -230,12 +290,12 @@ export class RemoteNode {
         this.sweep();
         return stop.abort(new Error("the stream has timed out"));
       }
-      const error = await this.checkHealth();
+      const error = await this.checkHealth(isPatient);
       if (!isWaiting) return;
       if (error === null && stop instanceof Transfer) void this.#checkConnection(stop, sinceMs, () => isWaiting);
+      const silentMs = clock.monotonicMs() - Math.max(sinceMs, this.#lastResponseMs);
       // A node that is shutting down refuses new connections, but still finishes its requests in flight.
-      if (error !== null && clock.monotonicMs() - Math.max(sinceMs, this.#lastResponseMs) >= this.#silenceMsMax())
-        stop.abort(error);
+      if (error !== null && silentMs >= this.#silenceMsMax(isPatient)) stop.abort(error);
       else cancel = timers.after(quietMs, check);
     };
     const sinceMs = clock.monotonicMs();

@@ -55,6 +55,8 @@ export interface Exchange<T> {
   readonly keyed?: { readonly body: string; readonly key: string | undefined } | undefined;
   /** Whether the application gets the response as it is, which rules out heartbeats. */
   readonly isRaw?: true;
+  /** Whether an earlier attempt got no response. */
+  readonly wasLost?: true;
   read(response: Response, node: RemoteNode, stop: AbortController): Promise<T>;
 }
 
@@ -160,7 +162,8 @@ export class Sender {
   }
 
   /** Makes attempts until one succeeds or `decideRetry` ends the call. */
-  async #retry<T>(exchange: Exchange<T>, idempotencyKey: IdempotencyKey | null, database?: string): Promise<T> {
+  async #retry<T>(first: Exchange<T>, idempotencyKey: IdempotencyKey | null, database?: string): Promise<T> {
+    let exchange = first;
     const call = beginCall(exchange.kind, idempotencyKey, exchange.keyed?.key);
     let renew = call.isUnseen ? this.#slots.beginWrite() : null;
     for (let attempts = 1; ; attempts++) {
@@ -173,6 +176,7 @@ export class Sender {
       }
       exchange.signal?.throwIfAborted();
       this.#recordFailure(call, node, attempt);
+      exchange = afterFailure(exchange, attempt);
       const { count } = this.#nodes;
       const decision = decideRetry(attempt, {
         ...call,
@@ -289,12 +293,16 @@ export class Sender {
   ): Promise<Attempt<T>> {
     const { kind, signal } = exchange;
     signal?.throwIfAborted();
+    const isFinal = kind === "write" && !isRepeatable;
     // Check the node first, because a write to one that died a while ago would have an unknown outcome.
-    const unhealthy = kind === "write" && !isRepeatable ? await node.checkHealth() : null;
+    const unhealthy = isFinal ? await node.checkHealth() : null;
     if (unhealthy !== null) return { type: "unsent", reason: reasonOf(unhealthy), isUnconnected: true };
     signal?.throwIfAborted();
-    const send = (transfer: Transfer): Promise<Attempt<T>> => this.#transfer(node, exchange, transfer, mayRenew);
-    return kind === "write" && !isRepeatable ? send(new Transfer()) : hedged(send, kind === "read");
+    const send = (transfer: Transfer): Promise<Attempt<T>> => {
+      transfer.isPatient = isFinal || exchange.wasLost === true;
+      return this.#transfer(node, exchange, transfer, mayRenew);
+    };
+    return isFinal ? send(new Transfer()) : hedged(send, kind === "read");
   }
 
   async #transfer<T>(
@@ -437,6 +445,9 @@ export class Sender {
     this.#credentials.close();
   }
 }
+
+const afterFailure = <T>(exchange: Exchange<T>, { type }: FailedAttempt): Exchange<T> =>
+  type === "lost" ? { ...exchange, wasLost: true } : exchange;
 
 /** A node also ends a transaction whose token expires. Its retry fails again, but renews the token for a replay. */
 const isAboutCredentials = ({ code, message }: DatabaseError): boolean =>

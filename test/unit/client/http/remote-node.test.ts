@@ -108,3 +108,50 @@ test("a write without a key ends as OUTCOME_UNKNOWN on a forgotten connection, a
   expect(await within(45_000, db.databases.create("second"))).toBe("OUTCOME_UNKNOWN");
   expect(runs).toHaveLength(1);
 });
+
+/** A client of two nodes, whose links change as `fault` says once it is open. A slow link answers nothing while it carries an upload. */
+async function uploader(fault: "a dead node" | "one slow link" | "a slow link each") {
+  const time = new VirtualTime();
+  const uploads: string[] = [];
+  const busy = new Map<string, Promise<void>>();
+  const serve: Fetch = async (url, init) => {
+    const { host } = new URL(url);
+    const link = fault === "one slow link" ? "shared" : host;
+    const body = await new Response(init.body).text();
+    if (body.length > 1e6) {
+      uploads.push(host);
+      if (fault !== "a dead node") busy.set(link, delay(time, 30_000, init.signal ?? undefined));
+      else if (uploads.length === 1) busy.set(link, new Promise(() => undefined));
+    }
+    await busy.get(link);
+    return Response.json({ seq: 1, ticket: "a".repeat(23), nodes: [], result });
+  };
+  const fetch: Fetch = (url, init) => unlessAborted(init.signal as AbortSignal, serve(url, init));
+  const ports = { clock: time, timers: time, entropy: { fill: randomFillSync }, fetch, WebSocket: undefined };
+  const db = await connect(ports, { url: ["http://a", "http://b"] });
+  return { db, time, uploads };
+}
+
+test.for([
+  ["a dead node", 2, [5000, 5000]],
+  ["one slow link", 1, [30_000, 30_000]],
+  ["a slow link each", 2, [35_000, 5000]],
+] as const)(
+  "with %s, a large write takes %i uploads, and it and a read end at %j ms",
+  async ([fault, count, endsMs]) => {
+    const { db, time, uploads } = await uploader(fault);
+    const write = db.query("INSERT INTO t VALUES (?)", "x".repeat(1e6)).then(() => time.nowMs());
+    await time.pass(100);
+    const read = db.query("SELECT a").then(() => time.nowMs());
+    await time.pass(40_000);
+    expect([await write, await read]).toEqual(endsMs);
+    expect(uploads).toHaveLength(count);
+  },
+);
+
+test("an upload that can't be repeated outlasts its node's slow link, although another node answers", async () => {
+  const { db, time } = await uploader("a slow link each");
+  const response = db.fetch("/db/load", { method: "POST", body: "x".repeat(1e6 + 1) });
+  await time.pass(40_000);
+  expect((await response).status).toBe(200);
+});
