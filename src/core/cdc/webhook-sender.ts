@@ -3,9 +3,11 @@ import {
   type Clock,
   delay,
   type HttpClient,
+  LinkHistory,
   type Logger,
   readResponse,
   type Timers,
+  type TransferWatch,
   withTransferTimeout,
 } from "../ports/mod.ts";
 import type { WebhookBatch } from "./webhook-batches.ts";
@@ -44,6 +46,7 @@ export class WebhookSender {
   readonly #retries: RetryPlan;
   readonly #ports: WebhookPorts;
   readonly #counters: WebhookCounters;
+  readonly #link = new LinkHistory();
 
   constructor(endpoint: WebhookEndpoint, retries: RetryPlan, ports: WebhookPorts, counters: WebhookCounters) {
     this.#endpoint = endpoint;
@@ -61,7 +64,7 @@ export class WebhookSender {
     const { attemptsMax, isExponential, pauseMsMin, pauseMsMax } = this.#retries;
     const counters = this.#counters;
     for (let attempts = 1; ; attempts++) {
-      const fault = await this.#attempt(body, signal);
+      const fault = await this.#attempt(body, signal, attempts >= attemptsMax);
       if (signal.aborted) return false;
       if (fault === null) {
         if (this.fault !== null) log.log(logModule, `${this.#endpoint.name} confirms changes again`);
@@ -86,7 +89,7 @@ export class WebhookSender {
   }
 
   /** Returns the reason of a failure, or null. */
-  async #attempt(body: Uint8Array<ArrayBuffer>, ending: AbortSignal): Promise<string | null> {
+  async #attempt(body: Uint8Array<ArrayBuffer>, ending: AbortSignal, isLast: boolean): Promise<string | null> {
     const endpoint = this.#endpoint;
     if (endpoint.type === "stdout")
       return this.#ports.writeOut(`${new TextDecoder().decode(body)}\n`)
@@ -97,17 +100,18 @@ export class WebhookSender {
       "Content-Type": "application/json",
       ...(authorization === null ? {} : { Authorization: authorization }),
     };
+    const post = async ({ signal: limit, sent }: TransferWatch): Promise<string | null> => {
+      const request = { method: "POST", url, headers, body, tls, usesProxy: true, sent };
+      const response = await this.#ports.httpClient.request(request, AbortSignal.any([limit, ending]));
+      // Only the status matters. The body is read so that the connection can be reused.
+      await readResponse(response, answerBytesMax).catch(() => undefined);
+      const { status, statusText } = response;
+      return confirmingStatuses.includes(status)
+        ? null
+        : `the response has the status ${status} ${statusText}`.trimEnd();
+    };
     try {
-      return await withTransferTimeout(this.#ports, this.#retries.timeout, async ({ signal: limit, sent }) => {
-        const request = { method: "POST", url, headers, body, tls, usesProxy: true, sent };
-        const response = await this.#ports.httpClient.request(request, AbortSignal.any([limit, ending]));
-        // Only the status matters. The body is read so that the connection can be reused.
-        await readResponse(response, answerBytesMax).catch(() => undefined);
-        const { status, statusText } = response;
-        return confirmingStatuses.includes(status)
-          ? null
-          : `the response has the status ${status} ${statusText}`.trimEnd();
-      });
+      return await withTransferTimeout(this.#ports, this.#retries.timeout, post, isLast ? undefined : this.#link);
     } catch (error) {
       return messageOf(error);
     }

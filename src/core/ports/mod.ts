@@ -100,7 +100,7 @@ export {
 } from "./sftp.ts";
 export type { Completed, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
 export { type FileReply, startFilesWorker, ThreadFiles } from "./thread-files.ts";
-export { type TransferTimeout, withTransferTimeout } from "./transfer-timeout.ts";
+export { LinkHistory, type TransferTimeout, type TransferWatch, withTransferTimeout } from "./transfer-timeout.ts";
 export type {
   WorkerEvents,
   WorkerHandle,

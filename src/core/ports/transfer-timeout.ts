@@ -1,3 +1,10 @@
+/**
+ * Timeouts that suit both fast and slow links.
+ *
+ * A sender sees only that the system has accepted its bytes, which may then wait in buffers for minutes. A slow link therefore looks just
+ * like a lost response. An upload that can be retried assumes a fast link, so that a lost response is noticed soon. Its retry gets the time
+ * that the slowest link needs, and so do later uploads to that destination until one shows that the link is fast.
+ */
 import { slowestLinkBytesPerMs } from "../base/mod.ts";
 import type { Clock, Timers } from "./clock.ts";
 
@@ -10,20 +17,46 @@ export interface TransferTimeout {
 export interface TransferWatch {
   /** Aborts with a `TimeoutError`. */
   readonly signal: AbortSignal;
-  /** Reports bytes that the system has accepted. They may wait in its buffers, so silence begins once a slow link would have sent them. */
+  /** Reports bytes that the system has accepted. */
   sent(bytes: number): void;
   /** Reports that a part of the response has arrived. */
   received(): void;
+  /** Reports other evidence that the link is slow. */
+  congested(): void;
 }
 
-/** Like `withTimeLimit`, for an action that reports its progress. */
+/** What earlier uploads have shown about the link to one destination. */
+export class LinkHistory {
+  /** The largest upload that has timed out since the link last proved fast. */
+  #timedOutBytes = 0;
+
+  get mayBeSlow(): boolean {
+    return this.#timedOutBytes > 0;
+  }
+
+  timedOut(bytes: number): void {
+    this.#timedOutBytes = Math.max(this.#timedOutBytes, bytes);
+  }
+
+  /** The link is fast if, at this rate, neither this upload nor the one that timed out needs more than `limitMs`. */
+  completed(bytes: number, elapsedMs: number, limitMs: number): void {
+    if (elapsedMs * Math.max(bytes, this.#timedOutBytes) < limitMs * bytes) this.#timedOutBytes = 0;
+  }
+}
+
+/** Like `withTimeLimit`, for an action that reports its progress. Pass `link` only if a timeout is retried: without it, the link counts as slow. */
 export async function withTransferTimeout<T>(
   { clock, timers }: { readonly clock: Clock; readonly timers: Pick<Timers, "after"> },
   { of, limitMs }: TransferTimeout,
   run: (watch: TransferWatch) => Promise<T>,
+  link?: LinkHistory,
 ): Promise<T> {
   const limit = new AbortController();
-  let silentFromMs = clock.monotonicMs();
+  let mayBeSlow = link?.mayBeSlow ?? true;
+  const beganMs = clock.monotonicMs();
+  let silentFromMs = beganMs;
+  let slowestEndMs = beganMs;
+  let sentBytes = 0;
   let hasProgressed = false;
   const check = (): void => {
     const leftMs = silentFromMs + limitMs - clock.monotonicMs();
@@ -35,13 +68,26 @@ export async function withTransferTimeout<T>(
     silentFromMs = untilMs;
     hasProgressed = true;
   };
+  const sent = (bytes: number): void => {
+    const nowMs = clock.monotonicMs();
+    sentBytes += bytes;
+    slowestEndMs = Math.max(slowestEndMs, nowMs) + bytes / slowestLinkBytesPerMs;
+    // Buffers that were slow to accept the bytes get as long again to drain.
+    progressed(mayBeSlow ? slowestEndMs : Math.min(slowestEndMs, nowMs + (nowMs - beganMs)));
+  };
+  const received = (): void => progressed(clock.monotonicMs());
+  const congested = (): void => {
+    mayBeSlow = true;
+    sent(0);
+  };
   let cancel = timers.after(limitMs, check);
   try {
-    return await run({
-      signal: limit.signal,
-      sent: (bytes) => progressed(Math.max(silentFromMs, clock.monotonicMs()) + bytes / slowestLinkBytesPerMs),
-      received: () => progressed(clock.monotonicMs()),
-    });
+    const result = await run({ signal: limit.signal, sent, received, congested });
+    link?.completed(sentBytes, clock.monotonicMs() - beganMs, limitMs);
+    return result;
+  } catch (error) {
+    if (limit.signal.aborted) link?.timedOut(sentBytes);
+    throw error;
   } finally {
     cancel();
   }

@@ -80,7 +80,7 @@ export class HttpExchange {
       if (this.#state === "closed") return;
     }
     sent?.(rest.length);
-    this.#outgoing.end(rest);
+    this.#outgoing.end(rest, () => sent?.(0));
   }
 
   async #sendStream(source: BodyReader, sizeBytes: number, sent: HttpClientRequest["sent"]): Promise<void> {
@@ -94,7 +94,7 @@ export class HttpExchange {
       if (leftBytes >= 0 && !this.#outgoing.write(next.value)) await this.#pause();
     }
     if (leftBytes !== 0) throw new Error(`the body doesn't have ${sizeBytes} bytes`);
-    this.#outgoing.end();
+    this.#outgoing.end(() => sent?.(0));
   }
 
   #pause(): Promise<void> {

@@ -91,10 +91,11 @@ class Cluster {
     return true;
   }
 
-  async #request({ body }: HttpClientRequest, signal: AbortSignal): Promise<HttpClientResponse> {
+  async #request({ body, sent }: HttpClientRequest, signal: AbortSignal): Promise<HttpClientResponse> {
     const request: Received = JSON.parse(
       new TextDecoder().decode(body instanceof Uint8Array ? body : new Uint8Array()),
     );
+    sent?.(body instanceof Uint8Array ? body.length : 0);
     this.received.push(request);
     const status = this.answer(request);
     if (status === "never") {
@@ -116,6 +117,20 @@ beforeEach(() => {
 const pass = (ms: number): Promise<void> => cluster.time.pass(ms);
 
 describe("the webhook", () => {
+  test.for([
+    ["is sent again after 6 s", 0, 2],
+    ["is not dropped while a slow link may still be carrying it", 1, 1],
+  ] as const)("a large batch without a response %s", async ([, attemptsMax, requests]) => {
+    cluster.start(JSON.stringify({ endpoint: "http://hooks.local/", transmit_max_retries: attemptsMax }));
+    cluster.answer = () => "never";
+    await pass(0);
+    cluster.rows.commit(insert(notes, 1, "x".repeat(500_000)));
+    for (const ms of [6500, 20_000]) {
+      await pass(ms);
+      expect([cluster.received.length, cluster.counters.dropped_failed_to_send]).toEqual([requests, 0]);
+    }
+  });
+
   test("the webhook batches the changes of several commits in rqlite's format", async () => {
     const webhook = cluster.start(`{"endpoint": "http://hooks.local/", "service_id": "eu"}`);
     await pass(0);

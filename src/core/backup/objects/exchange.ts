@@ -2,10 +2,12 @@ import {
   delay,
   HttpClientError,
   type HttpClientRequest,
+  type LinkHistory,
   randomInteger,
   readResponse,
   SftpError,
   type TransferTimeout,
+  type TransferWatch,
   withTransferTimeout,
 } from "../../ports/mod.ts";
 import type { StorePorts } from "./object-store.ts";
@@ -17,6 +19,8 @@ const pauseMsMax = 10_000;
 /** The longest `Retry-After` that is honoured. */
 const retryAfterMsMax = 30_000;
 const storeTimeout: TransferTimeout = { of: "silence", limitMs: 120_000 };
+/** After `afterMs` without a response to an upload of `bytesMin`, a round trip that takes `slowMs` shows a congested link. */
+const linkCheck = { afterMs: 60_000, bytesMin: 1024 * 1024, slowMs: 2_000 };
 /** Timeout for the machine's metadata service. It is short because there is no response at all if none exists. */
 const metadataTimeout: TransferTimeout = { of: "duration", limitMs: 3_000 };
 const metadataAttemptsMax = 3;
@@ -27,6 +31,7 @@ const textBytesMax = 16 * 1024 * 1024;
 export type StoreRequest = Pick<HttpClientRequest, "method" | "url" | "headers"> & {
   readonly body: Uint8Array | null;
   readonly tls?: HttpClientRequest["tls"] | undefined;
+  readonly link?: LinkHistory;
   /** True for the machine's metadata service, which is called without a proxy, with a shorter timeout and fewer attempts. */
   readonly isMetadataService?: boolean;
 };
@@ -67,22 +72,51 @@ export class TransientError extends Error {
 
 /** Sends a request without retries. With `streams`, a successful response is not buffered. Rejects with `HttpClientError`. */
 export function exchange(
-  { httpClient, timers, clock }: StorePorts,
-  { isMetadataService = false, tls = null, ...request }: StoreRequest,
+  ports: StorePorts,
+  { isMetadataService = false, tls = null, link, ...request }: StoreRequest,
   signal: AbortSignal,
   streams = false,
 ): Promise<StoreResponse> {
+  const { httpClient, clock } = ports;
   const timeout = isMetadataService ? metadataTimeout : storeTimeout;
-  return withTransferTimeout({ clock, timers }, timeout, async ({ signal: limit, sent, received }) => {
+  const send = async ({ signal: limit, sent, received, congested }: TransferWatch): Promise<StoreResponse> => {
     const whole = { ...request, tls, usesProxy: !isMetadataService, sent };
-    const response = await httpClient.request(whole, AbortSignal.any([signal, limit]));
+    const cancelCheck =
+      (request.body?.length ?? 0) >= linkCheck.bytesMin ? checkLink(ports, whole, congested) : undefined;
+    const response = await httpClient.request(whole, AbortSignal.any([signal, limit])).finally(cancelCheck);
     const { status, headers } = response;
     const clockAheadMs = Date.parse(headers.get("date") ?? "") - clock.nowMs();
     const head = { status, headers, clockAheadMs, retryAfterMs: retryAfterOf(headers, clock.nowMs()) };
     if (streams && status >= 200 && status < 300) return { ...head, text: "", stream: response.body };
     const text = new TextDecoder().decode(await readResponse(response, textBytesMax, received));
     return { ...head, text, stream: null };
-  });
+  };
+  return withTransferTimeout(ports, timeout, send, link);
+}
+
+/**
+ * Calls `congested` if a small request has to wait behind `upload`, which is then still moving. The system's buffers can hide megabytes, and
+ * sending those twice would cost minutes. Any response will do, so the request needs no credentials. Returns a function that ends the check.
+ */
+function checkLink(
+  { httpClient, timers, clock }: StorePorts,
+  upload: HttpClientRequest,
+  congested: () => void,
+): () => void {
+  const ended = new AbortController();
+  const ask = async (): Promise<void> => {
+    const { url, tls, usesProxy } = upload;
+    const request = { method: "HEAD", url: `${new URL(url).origin}/`, headers: {}, body: null, tls, usesProxy };
+    const askedMs = clock.monotonicMs();
+    const { body } = await httpClient.request(request, ended.signal);
+    if (clock.monotonicMs() - askedMs >= linkCheck.slowMs) congested();
+    await body.cancel();
+  };
+  const cancel = timers.after(linkCheck.afterMs, () => void ask().catch(() => undefined));
+  return () => {
+    cancel();
+    ended.abort();
+  };
 }
 
 /** Reads `Retry-After`: seconds, or a date by the server's clock. */

@@ -1,4 +1,5 @@
 import { joinBytes, messageOf, parseJson } from "../../base/mod.ts";
+import { LinkHistory } from "../../ports/mod.ts";
 import { encodeText, queryOf } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import { busyError, exchange, StoreRefusal, type StoreRequest, type StoreResponse, withRetries } from "./exchange.ts";
@@ -38,6 +39,7 @@ export class GcsStore implements ObjectStore {
   readonly chargesRequests = true;
   clockAheadMs = Number.NaN;
   readonly #ports: StorePorts;
+  readonly #link = new LinkHistory();
   readonly #options: GcsOptions;
 
   constructor(ports: StorePorts, options: GcsOptions) {
@@ -187,7 +189,7 @@ export class GcsStore implements ObjectStore {
       const token = await credentials.current(signal).catch((error: unknown) => {
         throw new Error(`no credentials for ${bucket}: ${messageOf(error)}`);
       });
-      const authorized = { ...request, headers: { ...headers, authorization: `Bearer ${token}` } };
+      const authorized = { ...request, link: this.#link, headers: { ...headers, authorization: `Bearer ${token}` } };
       const response = await exchange(this.#ports, authorized, signal, streams);
       this.clockAheadMs = response.clockAheadMs;
       if (response.status !== 401 || tokens === 2) return response;

@@ -1,5 +1,6 @@
 import { messageOf } from "../../base/mod.ts";
 import type { ClientTls } from "../../ports/mod.ts";
+import { LinkHistory } from "../../ports/mod.ts";
 import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import {
@@ -66,6 +67,7 @@ const correctionsMax = 3;
 export class S3Store implements ObjectStore {
   readonly chargesRequests = true;
   readonly #ports: StorePorts;
+  readonly #link = new LinkHistory();
   readonly #options: S3Options;
   readonly #uploader: S3Uploader;
   #region: string;
@@ -271,7 +273,7 @@ export class S3Store implements ObjectStore {
     const signed = await signAws(request, keys, region, this.#ports.clock.nowMs() + this.#skewMs);
     const search = queryOf(query);
     const url = `${base}${path}${search === "" ? "" : `?${search}`}`;
-    const sent = { method, url, headers: signed, body, tls: this.#options.tls };
+    const sent = { method, url, headers: signed, body, tls: this.#options.tls, link: this.#link };
     const response = await exchange(this.#ports, sent, signal, streams);
     this.clockAheadMs = response.clockAheadMs;
     return response;

@@ -18,6 +18,7 @@ import {
   type HttpClient,
   HttpClientError,
   type HttpClientResponse,
+  LinkHistory,
   randomHex,
   type StreamedBody,
   type Timers,
@@ -53,6 +54,8 @@ export interface ApiRequest {
   readonly body?: Uint8Array | StreamedBody;
   /** Files may take longer than the usual limit. */
   readonly isUnlimited?: boolean;
+  /** Whether the caller sends it to another host after a timeout. */
+  readonly isRetried?: boolean;
 }
 
 interface ApiClientPorts {
@@ -81,6 +84,7 @@ export class ApiClient {
     nowMs: () => this.#ports.clock.nowMs(),
     monotonicMs: () => this.#ports.clock.monotonicMs(),
   });
+  readonly #link = new LinkHistory();
   #current = 0;
   #running: AbortController | null = null;
 
@@ -123,14 +127,16 @@ export class ApiClient {
   /** Sends statements through `ask` with an idempotency key, and retries them on the next hosts. Throws NoResponseError. */
   async sendStatements<R extends { readonly status: number; readonly text: string }>(
     statements: readonly string[],
-    ask: (body: string) => Promise<R>,
+    ask: (body: string, isRetried: boolean) => Promise<R>,
   ): Promise<R> {
     const [{ clock, timers }, { hosts }] = [this.#ports, this.#settings];
+    const keyless = statementsBody(statements);
+    const onlyReads = statements.every(isRead);
     let endMs: number | undefined;
     let reason = "no leader has answered";
     const attempts: Attempts<R> = {
       post: (body, mayHaveRun) =>
-        ask(body).catch((error) => {
+        ask(body, hosts.length > 1 && (onlyReads || body !== keyless)).catch((error) => {
           // With one host, a retry would only defeat the user's time limit.
           const isFinal = error.cause === "aborted" || (error.cause === "timeout" && hosts.length === 1);
           if (isFinal || !(mayHaveRun || uncertainErrors.includes(error.cause))) throw error;
@@ -147,7 +153,7 @@ export class ApiClient {
         return !signal.aborted && clock.monotonicMs() < endMs;
       },
     };
-    const response = await sendIdempotent(this.slots, statementsBody(statements), attempts, statements.every(isRead));
+    const response = await sendIdempotent(this.slots, keyless, attempts, onlyReads);
     if (response === null) throw new NoResponseError(reason + unknownEnding);
     return response;
   }
@@ -186,7 +192,7 @@ export class ApiClient {
     }
   }
 
-  #sendTo(url: string, { method, type, body, isUnlimited = false }: ApiRequest): Promise<HttpClientResponse> {
+  #sendTo(url: string, { method, type, body, isUnlimited, isRetried }: ApiRequest): Promise<HttpClientResponse> {
     const running = new AbortController();
     this.#running = running;
     const { timeout, scheme } = this.#settings;
@@ -195,8 +201,11 @@ export class ApiClient {
     const { httpClient } = this.#ports;
     const request = { method, url, headers, body: body ?? null, tls, usesProxy: true };
     if (timeout.limitMs === 0 || isUnlimited) return httpClient.request(request, running.signal);
-    return withTransferTimeout(this.#ports, timeout, ({ signal, sent }) =>
-      httpClient.request({ ...request, sent }, AbortSignal.any([running.signal, signal])),
+    return withTransferTimeout(
+      this.#ports,
+      timeout,
+      ({ signal, sent }) => httpClient.request({ ...request, sent }, AbortSignal.any([running.signal, signal])),
+      isRetried ? this.#link : undefined,
     );
   }
 }

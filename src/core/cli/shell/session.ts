@@ -250,8 +250,8 @@ export class Session {
     const type = isLoad ? "text/plain" : "application/json";
     const post = (route: string): Promise<ApiResponse> => {
       const path = `db/${route}${query}`;
-      const ask = (body: string): Promise<ApiResponse> =>
-        this.ask({ method: "POST", path, type, body: new TextEncoder().encode(body), isUnlimited: isLoad });
+      const ask = (body: string, isRetried = false): Promise<ApiResponse> =>
+        this.ask({ method: "POST", path, type, body: new TextEncoder().encode(body), isUnlimited: isLoad, isRetried });
       return isLoad || route === "query" || this.environment.isRqlite
         ? ask(text)
         : this.client.sendStatements(statements, ask);

@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { type ObjectBody, S3Store } from "../../../../src/core/backup/objects/mod.ts";
+import { delay, type HttpClient, HttpClientError } from "../../../../src/core/ports/mod.ts";
+import { VirtualTime } from "../../cdc/virtual-time.ts";
 import { type Answer, StoreHarness } from "./store-harness.ts";
 
 const never = new AbortController().signal;
@@ -350,4 +352,29 @@ test("a multipart upload checks with HEAD that the key is free if the server ign
   await store.conditionError("k", never);
   expect(await put(big(), true)).toBe("exists");
   expect(harness.asked.slice(-2).map(({ line }) => line.split(" ")[0])).toEqual(["HEAD", "DELETE"]);
+});
+
+test.for([
+  ["is retried after 120 s with more time if the bucket answers promptly", 10, [120_000, 250_000]],
+  ["is retried after 120 s with more time if the bucket is silent", 1e9, [120_000, 250_000]],
+  ["is sent once if other requests wait behind it", 8000, [250_000]],
+] as const)("an upload that takes 250 s %s", async ([, roundTripMs, expectedMs]) => {
+  const time = new VirtualTime();
+  const { ports } = new StoreHarness([{}, {}, {}]);
+  const waitsMs: number[] = [];
+  const request: HttpClient["request"] = async (upload, signal) => {
+    upload.sent?.(8e6);
+    const beganMs = time.nowMs();
+    await delay(time, upload.method === "PUT" ? 250_000 : roundTripMs, signal);
+    if (upload.method === "PUT") waitsMs.push(time.nowMs() - beganMs);
+    if (signal.aborted) throw new HttpClientError("timeout", "i/o timeout");
+    return ports.httpClient.request(upload, signal);
+  };
+  const keys = { accessKeyId: "AK", secretAccessKey: "SK", sessionToken: "" };
+  const credentials = { current: async () => keys, forget: () => undefined };
+  const options = { bucket: "b", region: "r", endpoint: null, forcePathStyle: false, credentials };
+  const store = new S3Store({ ...ports, clock: time, timers: time, httpClient: { request } }, options);
+  const stored = store.put("k", new Uint8Array(2 ** 20), {}, never);
+  while ((await Promise.race([stored, "pending"])) === "pending") await time.pass(60_000);
+  expect(waitsMs).toEqual(expectedMs);
 });
