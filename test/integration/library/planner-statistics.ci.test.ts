@@ -82,7 +82,7 @@ test("the leader analyzes only tables with 10,000 rows, and writes nothing to a 
   const expectNoWrite = async () => {
     const before = await lastIndex();
     await pass();
-    expect((await lastIndex()) - before).toBe(0);
+    expect(Number(await lastIndex()) - Number(before)).toBe(0);
   };
   await expectNoWrite();
   for (const db of [small, ...databases]) await expect(analyzedTables(db)).rejects.toThrow("no such table");

@@ -173,7 +173,14 @@ function ownHistory(rng: Rng): string[] {
     return `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT ${rng.below(rng.pick([3, 20, 1500]))})
       INSERT INTO ${table} SELECT i, ${values} FROM s`;
   });
-  const analyses = ["ANALYZE", "ANALYZE orders", "ANALYZE rare", "ANALYZE by_c", "PRAGMA optimize=0x10012", "SELECT 1"];
+  const analyses = [
+    "ANALYZE",
+    "ANALYZE orders",
+    "ANALYZE rare",
+    "ANALYZE by_c",
+    "PRAGMA optimize=0x10012",
+    "SELECT 1",
+  ] as const;
   const padding = `CREATE TABLE events(v); INSERT INTO events VALUES(zeroblob(${rng.below(600_000)}))`;
   return [padding, laterObjects, ...filled, rng.pick(analyses), rng.pick(analyses)];
 }

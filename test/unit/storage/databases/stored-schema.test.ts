@@ -40,7 +40,7 @@ test("damaged pages never pass for the original definitions if SQLite reads othe
   const rng = new Rng(1, "damaged schemas");
   const outcomes = new Set<boolean | undefined>();
   for (let round = 0; round < 500; round++) {
-    const damaged = rng.pick(original.pgnos);
+    const damaged = rng.pick([1, ...original.pgnos]);
     const page = new Uint8Array(pages.pageSize);
     readPage(damaged, page);
     const places = [...page.keys()].filter((at) => page[at] !== 0 && page[at] !== 0x78 && (damaged > 1 || at >= 100));
