@@ -12,6 +12,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "maintenance",
     "many-tenants",
     "memory",
+    "ordinary-day",
     "scan",
     "tenants",
     "tokens",
