@@ -70,7 +70,7 @@ async function maintain(site: Site): Promise<void> {
   await site.until("the daily pass", () => /^optimize \d+ \d+$/m.test(readFileSync(file, "utf8")));
 }
 
-/** Tenants with equal schemas and root pages can share a parsed schema. Their files also show the tables that a node hides. */
+/** Switching between tenants is cheapest if their schemas and root pages are equal. Their files also show the tables that a node hides. */
 async function countLayouts(site: Site, tenants: readonly string[]): Promise<number> {
   const layouts = new Set<string>();
   for (const name of tenants) {
