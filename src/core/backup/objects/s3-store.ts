@@ -1,6 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
-import type { ClientTls } from "../../ports/mod.ts";
-import { LinkHistory } from "../../ports/mod.ts";
+import { type ClientTls, LinkHistory } from "../../ports/mod.ts";
 import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import {
