@@ -25,6 +25,8 @@ interface Context {
 const verb =
   /^(?:alter|analyze|begin|commit|create|delete|drop|insert|pragma|reindex|replace|savepoint|select|update|vacuum|with|;)$/;
 const removal = /^(?:(?:pragma|begin)[^;]*; )*(?:drop|delete|alter [^;]* drop)\b/;
+const rowRemoval = /^(?:(?:pragma|begin|drop)[^;]*; )*(?:drop table|delete|alter [^;]* drop)\b/;
+const onlyPreamble = /^(?:(?:pragma (?:defer_)?foreign_keys|begin)[^;]*(?:; ?|$))*$/;
 const statementStart =
   /^(?:(?:create|drop|alter) (?:unique |virtual )?(?:table|index|view|trigger)|delete from|(?:insert|replace) (?:into|or)|update \S+ set) /;
 
@@ -69,11 +71,17 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
     .slice(1)
     .map((line) => line.replace(/^\W+/, ""));
   const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
-  const deletesRows = /^(?:drop table|delete|alter [^;]* drop)\b/.test(codeOf(sql.slice(end)));
+  const code = codeOf(sql.slice(end));
+  const areBare = [up?.text ?? "", text].every((one) => plainWords.bare.test(one));
+  // A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself.
+  const describesRemoval =
+    plainWords.down.test(text) &&
+    /^(?:drop|delete|remove)/.test(codeOf(remarks.join(" "))) &&
+    !/; (?:create|insert|replace|update|alter [^;]* (?:add|rename))\b/.test(code);
   // These may be the markers of an empty step, and skipping with a warning keeps the data.
-  if (deletesRows && [up?.text ?? "", text].every((one) => plainWords.bare.test(one))) return false;
+  if (rowRemoval.test(code) && (areBare || describesRemoval)) return false;
   // As a marker, a comment in the header would leave nothing of the step.
-  const isInHeader = tokenAt(sql.slice(0, start), up?.end ?? 0) === null;
+  const isInHeader = onlyPreamble.test(codeOf(sql.slice(up?.end ?? 0, start)));
   if (isInHeader) return quotesSql || (text.includes(":") && remarks.some((line) => line !== ""));
   return quotesSql && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
 }

@@ -135,6 +135,8 @@ test.each([
   "-- Up: tidy\n-- Down:\n--   not possible\nDELETE FROM a",
   "PRAGMA foreign_keys=ON;\n-- Up: tidy\n-- Down: CREATE INDEX i ON a(x)\nDROP INDEX i",
   "-- Up\nCREATE TABLE a(x);\n-- Down:\n-- DROP TABLE a;\nCREATE TABLE b(x);\n-- Down:\n-- DROP TABLE b;",
+  "-- Up\nPRAGMA foreign_keys=ON; BEGIN;\n-- Down:\n-- DROP INDEX i;\nUPDATE a SET x = 1; CREATE INDEX i ON a(x); END",
+  "-- Up:\n-- Down:\n-- DROP TABLE a;\nDROP TABLE IF EXISTS a; CREATE TABLE a(x)",
 ])("%j only has a note about undoing, and runs whole", (sql) => {
   expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [] });
 });
@@ -147,8 +149,14 @@ test.each([
   ["-- Down:\n-- DROP INDEX i;\nDROP TABLE a;\n-- Up:\nCREATE TABLE a(x)", "line 3"],
   ["-- Up\nCREATE TABLE a(x);\n-- Down\n-- DROP INDEX i;\nDROP TABLE a", null],
   ["-- migrate:up\n-- migrate:down\n-- DROP INDEX i;\nDROP TABLE a", null],
+  ["-- Up\n-- Down\n-- drop table and index\nBEGIN; DROP INDEX i; DROP TABLE a; COMMIT", "line 4"],
+  ["-- Up:\n-- Down:\n-- Removes it all\nDROP TABLE a", "line 4"],
 ])("the lines that %j leaves out by a guess: %s", (file, lines) => {
   const { sql, warnings } = upSection(file);
   expect(sql).not.toContain("DROP TABLE a");
   expect(warnings).toEqual(lines === null ? [] : [expect.stringContaining(`is skipped (${lines})`)]);
+});
+
+test("a comment that describes the DROP after it doesn't turn an undo script into a step", () => {
+  expect(upSection("-- Down\n-- drop table a\nDROP TABLE a").refusal).toContain("may undo the step");
 });
