@@ -1,5 +1,6 @@
 /** Reads the tables in which other migration tools record their work. */
 import { quotedName, quotedText } from "../sql/words/mod.ts";
+import { hasCode } from "./failure.ts";
 import { type MigrationTarget, readRows } from "./migration-target.ts";
 
 export interface JournalEntry {
@@ -118,7 +119,7 @@ export async function readJournals(
   }
   const naming = await tablesNaming(target, fileNames.length === 0 ? [] : others, fileNames);
   for (const table of others)
-    if (naming.has(table.name) || likelyJournal.test(table.name))
+    if (naming.includes(table.name) || likelyJournal.test(table.name))
       journals.push(...(await readCandidates(target, table)));
   return journals;
 }
@@ -141,28 +142,38 @@ function textsQuery({ name, columns }: Table, rowsMax: number): string {
   return `SELECT json_array(${texts}) AS texts FROM main.${quotedName(name)} LIMIT ${rowsMax}`;
 }
 
+/** A table can't be read if its key needs a collation that only the application has, for example. */
+function nullIfUnreadable(error: unknown): null {
+  if (hasCode(error, "SQLITE_UNKNOWN")) return null;
+  throw error;
+}
+
 async function tablesNaming(
   target: MigrationTarget,
   tables: readonly Table[],
   fileNames: readonly string[],
-): Promise<Set<string>> {
+  tablesPerQuery = search.tablesPerQuery,
+): Promise<string[]> {
   const afterLastSlash = "substr(value, length(rtrim(value, replace(value, '/', ''))) + 1)";
-  const found = new Set<string>();
-  for (let at = 0; at < tables.length; at += search.tablesPerQuery) {
-    const samples = tables
-      .slice(at, at + search.tablesPerQuery)
-      .map((table) => `SELECT ${quotedText(table.name)} AS name, texts FROM (${textsQuery(table, search.rowsMax)})`);
+  const found: string[] = [];
+  for (let at = 0; at < tables.length; at += tablesPerQuery) {
+    const some = tables.slice(at, at + tablesPerQuery);
+    const samples = some.map(
+      (table) => `SELECT ${quotedText(table.name)} AS name, texts FROM (${textsQuery(table, search.rowsMax)})`,
+    );
     const query = `SELECT DISTINCT name FROM (${samples.join(" UNION ALL ")}) CROSS JOIN temp.json_each(texts)
       WHERE lower(${afterLastSlash}) IN (${fileNames.map(quotedText)})`;
-    for (const { name } of await readRows<{ name: string }>(target, query)) found.add(name);
+    const rows = await readRows<{ name: string }>(target, query).catch(nullIfUnreadable);
+    if (rows !== null) found.push(...rows.map(({ name }) => name));
+    else if (some.length > 1) found.push(...(await tablesNaming(target, some, fileNames, 1)));
   }
   return found;
 }
 
 /** Returns each column as a journal, and also each together with the next, as some tools keep a file's number and description apart. */
 async function readCandidates(target: MigrationTarget, table: Table): Promise<Journal[]> {
-  const found = await readRows<{ texts: string }>(target, textsQuery(table, entriesMax));
-  const rows = found.map(({ texts }): string[] => JSON.parse(texts));
+  const found = await readRows<{ texts: string }>(target, textsQuery(table, entriesMax)).catch(nullIfUnreadable);
+  const rows = (found ?? []).map(({ texts }): string[] => JSON.parse(texts));
   // A single row such as (1, 'init') could belong to any set of files.
   const widths = rows.length > 1 ? [1, 2] : [1];
   return widths.flatMap((width) =>

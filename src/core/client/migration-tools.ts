@@ -39,7 +39,8 @@ export async function otherToolRefusal(
   }
   // A database with a version doesn't start over, so its other tables aren't worth a search.
   const journals = await readJournals(target, tables, version === 0 ? steps.flatMap(fileNamesOf) : []);
-  const comparisons = journals.flatMap((journal) => compare(journal, steps) ?? []);
+  const all = journals.flatMap((journal) => compare(journal, steps) ?? []);
+  const comparisons = await withoutLookalikes(target, all, steps, version > 0 ? version : (baseline ?? 0), warn);
   // If a project has changed tools, the journal that reaches furthest gives the right advice.
   for (const comparison of comparisons.sort((a, b) => b.states.length - a.states.length)) {
     if (version > 0) {
@@ -52,6 +53,31 @@ export async function otherToolRefusal(
     if (refusal !== null && (await concernsSteps(target, comparison, steps, baseline, warn))) return refusal;
   }
   return null;
+}
+
+/**
+ * An unlisted table may name a file for another reason, as a list of uploads or a plugin's journal does. So it counts only if it names
+ * steps after the first `appliedCount`, and the schema doesn't show that those have yet to run.
+ */
+async function withoutLookalikes(
+  target: MigrationTarget,
+  comparisons: readonly Comparison[],
+  steps: readonly Step[],
+  appliedCount: number,
+  warn: (text: string) => void,
+): Promise<Comparison[]> {
+  const kept = comparisons.filter(({ isCandidate }) => !isCandidate);
+  for (const comparison of comparisons) {
+    const { table, states, certainCount, isCandidate } = comparison;
+    if (!isCandidate || states.length <= appliedCount) continue;
+    const scripts = steps.slice(appliedCount, states.length).map(({ sql }) => sql);
+    if ((await readTraces(target, scripts)) !== "missing") kept.push(comparison);
+    else
+      warn(
+        `${table} names ${steps[certainCount - 1]?.name}, but is ignored, because the schema lacks what the steps create`,
+      );
+  }
+  return kept;
 }
 
 /** What identifies a file, in a form that is the same for its path and its journal entry. Either part may be empty. */

@@ -1,5 +1,9 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
+import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
 
 const node = await open({ memory: true });
@@ -211,4 +215,39 @@ test.each(["mail", "1_mail.sql", "1.sql", "2024-01-31_mail.sql"])("ordinary data
   const db = await migratedBy(`${table("channel", "id, name")("(1, 'mail'), (2, 'phone')")};
     ${table("bird_migrations", "id, day")("(1, '2024-01-31'), (2, NULL)")}; CREATE VIRTUAL TABLE words USING fts5(text)`);
   expect(await db.migrate(named([name], scripts.slice(2)))).toMatchObject({ to: 1 });
+});
+
+test.each([
+  ["uploads", ["schema.sql"], 0, {}],
+  ["plugin_migrations", ["0001_init.sql"], 0, { baseline: 0 }],
+  ["attempted_migrations", plain, 0, { baseline: 2 }],
+  ["tenant_migrations", plain, 2, {}],
+])("%s doesn't stop a step that it names, if the schema lacks its result", async (name, names, version, options) => {
+  const db = await migratedBy(`${table(name, "file")(`('${names.join("'), ('")}')`)}; PRAGMA user_version=${version}`);
+  const warnings: string[] = [];
+  await db.migrate(named(names, scripts.slice(-names.length)), {
+    ...options,
+    onWarning: (text) => warnings.push(text),
+  });
+  expect(await db.query("SELECT cents, mail FROM guest")).toEqual([{ cents: 500, mail: null }]);
+  expect(warnings).toEqual([expect.stringContaining(`${name} names`)]);
+});
+
+test("a baseline covers a gap in an unlisted journal, but doesn't repeat its later steps", async () => {
+  const db = await migratedBy(`${scripts[2]}; ${table("_migrations", "name")("('0001_init'), ('0003_mail')")}`);
+  await expect(db.migrate(named(plain), { baseline: 2 })).rejects.toThrow("_migrations records 0003_mail.sql");
+  expect(await db.migrate(named(plain), { baseline: 3 })).toMatchObject({ to: 3 });
+});
+
+test("a table that needs an application's collation doesn't stop the search for a journal", async () => {
+  const path = join(workspace(), "app.db");
+  const file = new DatabaseSync(path);
+  for (const name of ["contacts", "bird_migrations"])
+    file.exec(`CREATE TABLE ${name}(name COLLATE NOCASE PRIMARY KEY) WITHOUT ROWID`);
+  file.exec(`${scripts[0]}; ${table("applied", "file")("('0001_init.sql')")}`);
+  file.close();
+  const db = await node.databases.create("collated");
+  const body = Buffer.from(readFileSync(path, "latin1").replaceAll("NOCASE", "FRENCH"), "latin1");
+  await db.fetch("/db/load", { method: "POST", body });
+  await expect(db.migrate(named(plain))).rejects.toThrow("pass -baseline 1 ");
 });
