@@ -1,8 +1,10 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
+import { migrateDirectory } from "../../../src/core/cli/migrate/migrate-directory.ts";
+import { readDirectory } from "../../../src/core/cli/migrate/step-files.ts";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { open } from "../../support/this-runtime.ts";
+import { open, ports } from "../../support/this-runtime.ts";
 
 const series = (count: number) => `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT ${count})`;
 const jobs = `CREATE TABLE jobs(id INTEGER PRIMARY KEY, owner, state); CREATE VIRTUAL TABLE notes USING fts5(text);
@@ -121,4 +123,17 @@ test("the manual's migration step removes the statistics of small tables", async
   await analyzed.exec("PRAGMA optimize=0x10012");
   expect((await node.databases.migrate([first, step])).failed).toEqual(new Map());
   expect(await analyzedTables(analyzed)).toEqual(["large"]);
+});
+
+test("quolite migrate analyzes only large tables, in one tenant or in all", async () => {
+  const node = await opened();
+  const dir = workspace();
+  writeFileSync(`${dir}/1_small.sql`, `${padding}; ${table("small", 1)}`);
+  for (const [name, rows] of Object.entries({ canary: 10_000, large: 10_000, small: 9999 }))
+    await (await node.databases.create(name)).exec(table("orders", rows));
+  const quiet = { ...ports, process: { ...ports.process, writeOut: () => true, writeError: () => {} } };
+  for (const job of [{ type: "one", name: "canary" }, { type: "many" }] as const)
+    expect(await migrateDirectory(quiet, node, readDirectory(ports.files, dir), { ...job, options: {} })).toBe(0);
+  for (const name of ["canary", "large"]) expect(await analyzedTables(node.database(name))).toEqual(["orders"]);
+  await expect(analyzedTables(node.database("small"))).rejects.toThrow("no such table");
 });
