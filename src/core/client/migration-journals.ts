@@ -89,6 +89,8 @@ const search = { rowsMax: 200, columnsMax: 20, tablesPerQuery: 20 };
 const neverJournal = /^(?:sqlite_|quolite_|_yoyo_log$)/;
 /** In such a table, a timestamp or a plain word also identifies a step. Elsewhere, it may be the application's data. */
 const likelyJournal = /migrat|schema_?(?:version|history|change)/i;
+/** .NET's tools put dots between the directories, as in `App.Scripts.001_init.sql`. */
+const dottedPath = /^(?:[a-z_]+\.)+(?=[a-z_]*\d[^.]*\.sql$)/i;
 
 export interface Table {
   readonly name: string;
@@ -173,7 +175,9 @@ async function tablesNaming(
 /** Returns each column as a journal, and also each together with the next, as some tools keep a file's number and description apart. */
 async function readCandidates(target: MigrationTarget, table: Table): Promise<Journal[]> {
   const found = await readRows<{ texts: string }>(target, textsQuery(table, entriesMax)).catch(nullIfUnreadable);
-  const rows = (found ?? []).map(({ texts }): string[] => JSON.parse(texts));
+  const rows = (found ?? []).map(({ texts }): string[] =>
+    JSON.parse(texts).map((text: string) => text.replace(dottedPath, "")),
+  );
   // A single row such as (1, 'init') could belong to any set of files.
   const widths = rows.length > 1 ? [1, 2] : [1];
   return widths.flatMap((width) =>

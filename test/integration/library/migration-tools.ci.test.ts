@@ -199,6 +199,7 @@ test("an application's own user_version does not hide what the other tool has ap
 test.each([
   ["_migrations", "id, name", "(7, '0001_init.sql'), (8, '0002_in_cents.sql')", plain],
   [`"Ada's log"`, '"the file", value', "('db/0001_init.sql', x'ff'), ('db\\0002_IN_CENTS.sql', NULL)", plain],
+  ["SchemaVersions", "ScriptName", "('App.Scripts.0001_init.sql'), ('App.Scripts.0002_in_cents.sql')", plain],
   ["settings", "key", "('0001_init'), ('3'), ('0002_in_cents')", plain],
   ["applied", "file", "('1.sql'), ('2.sql')", ["1.sql", "2.sql", "3.sql"]],
   ["refinery_schema_history", "version, name", "(1, 'init'), (2, 'in_cents')", plain],
