@@ -23,6 +23,15 @@ export const databaseMutants: readonly Mutant[] = [
     seedsMax: 40,
   },
   {
+    name: "relocation-keeps-roots",
+    about: "a database is used with the root pages of a neighbour that has the same definitions",
+    file: "src/core/sql/placement/parsed-trees.ts",
+    from: "if (row !== undefined) view.setUint32(",
+    to: "if (row === 0) view.setUint32(",
+    where: { ...alone, uses: ["named databases"] },
+    seedsMax: 40,
+  },
+  {
     name: "undo-keeps-connection",
     about: "the writes of an undone group stay in their named database, and run again",
     file: "src/core/storage/writer/group-runner.ts",

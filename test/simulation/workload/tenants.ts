@@ -89,7 +89,9 @@ export class Tenants implements Workload {
         `CREATE TABLE purse AS SELECT ${initialCoins} AS coins, x'' AS pad`,
         "CREATE TABLE wide AS SELECT 0 AS version, zeroblob(3000) AS pad FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8))",
       ];
-      const statements = sql.map((text): Statement => [text]);
+      // The fourth has the definitions of the second, but other root pages.
+      const shifted = at === 3 ? ["CREATE TABLE gap(v)", ...sql, "DROP TABLE gap"] : sql;
+      const statements = shifted.map((text): Statement => [text]);
       // A commit in tiny pieces takes longer than some seeds' clients wait.
       const how = { waitMsMax: 20_000 };
       const reply = await client.within(name, () => client.statements("execute", statements, "transaction", how));
