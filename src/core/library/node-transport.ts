@@ -170,7 +170,7 @@ export class NodeTransport implements Transport {
   /** Returns a caller that the node considers disconnected once the signal is aborted. */
   #callerUntil(signal: AbortSignal | null): Caller {
     const authorization = this.#node.ownerAuthorization();
-    return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization };
+    return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization, isEmbedded: true };
   }
 
   /** Makes a call at once, or after the restore during which the node would refuse it. Waiting calls keep their order. */

@@ -335,4 +335,6 @@ export interface Caller extends ConnectionInfo {
   readonly authorization: string | null;
   /** Marks the node's own upkeep, such as ending leases, whose changes no client would miss. */
   readonly isHousekeeping?: boolean;
+  /** Marks the application that embeds this node, and so shares its main thread. */
+  readonly isEmbedded?: boolean;
 }

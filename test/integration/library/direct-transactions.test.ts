@@ -15,27 +15,29 @@ const statement = fc.constantFrom(
 );
 const value = fc.constantFrom(null, 1, 1.5, 2n ** 60n, "", "é\0", Uint8Array.of(0, 255), true);
 
-// A named database has neither direct statements nor inline sessions.
 test("an embedded transaction has the same results and effects whether or not its statements bypass JSON encoding", async () => {
   const db = await open({ memory: true });
   onTestFinished(() => db.close());
-  await db.databases.create("plain");
-  const both = [db, db.database("plain")];
-  for (const one of both) await one.exec("CREATE TABLE t(v UNIQUE, n DEFAULT 0); INSERT INTO t(v) VALUES('taken')");
+  const moved = await db.databases.create("moved");
+  const databases = [moved, db, await db.databases.create("named")];
+  for (const one of databases)
+    await one.exec("CREATE TABLE t(v UNIQUE, n DEFAULT 0); INSERT INTO t(v) VALUES('taken')");
   const steps = fc.array(fc.tuple(fc.constantFrom("query", "execute"), statement, value), { maxLength: 6 });
   const property = fc.asyncProperty(
     fc.constantFrom("immediate", "deferred", "concurrent", "readonly"),
     steps,
     async (mode, all) => {
       const seen: unknown[][] = [];
-      for (const one of both) {
+      for (const one of databases) {
         const results: unknown[] = [];
         await one.transaction(async (tx) => {
+          // A join moves the transaction to a reader, which has no direct statements.
+          if (one === moved) await tx.query("SELECT 1 FROM t, t AS other LIMIT 0");
           for (const [call, sql, given] of all) results.push(await tx[call](sql, given).catch(String));
         }, mode);
         seen.push([...results, await one.query("SELECT rowid, * FROM t")]);
       }
-      expect(seen[0]).toEqual(seen[1]);
+      expect(seen).toEqual(databases.map(() => seen[0]));
     },
   );
   await fc.assert(property, { numRuns: 100 });

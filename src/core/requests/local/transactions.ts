@@ -298,6 +298,7 @@ export class Transactions {
         timers: this.#ports.timers,
         limits: this.#limits,
         database,
+        isEmbedded: caller.isEmbedded === true,
         commit: async (work) => {
           const error = await this.#commit(commitForwardId(stream.id, stream.commits), stream, work);
           // After a definite error no entry has this forward ID. Reuse it, so that the first entry always has the first one.

@@ -19,7 +19,7 @@ import { RqliteScript } from "./rqlite-script.ts";
 import type { RunContext } from "./run-context.ts";
 import type { Pause, Steps } from "./run-statement.ts";
 import { type SessionOptions, SessionScope, type SessionSettings } from "./session-scope.ts";
-import { encodeRecord, type TransactionRecord } from "./transaction-record.ts";
+import { encodeRecord, type SpilledRecord, type TransactionRecord } from "./transaction-record.ts";
 
 /** A request that opens or continues a session. */
 export interface SessionRequest extends SessionOptions {
@@ -32,9 +32,10 @@ export interface SessionRequest extends SessionOptions {
   readonly moved?: MovedSession;
 }
 
-/** What a reader thread needs to continue an inline session. Both are null before the first request. */
+/** What a reader thread needs to continue an inline session. All are null before the first request. */
 export interface MovedSession {
   readonly stream: HranaStream | null;
+  readonly spilled: SpilledRecord | null;
   readonly record: TransactionRecord | null;
 }
 
@@ -72,7 +73,7 @@ export type SessionStep<Pages = never> =
   | { readonly type: "stopped" };
 
 const stopped: SessionStep = { type: "stopped" };
-const notMoved: Failure = {
+export const notMoved: Failure = {
   code: "TRANSACTION_BUSY",
   message: "transaction rolled back: no reader thread could continue it, so try again",
 };
@@ -129,7 +130,11 @@ export class HranaSession<Pages> {
   /** The state of an inline session after its last complete request. It does not depend on the connection, which may be broken. */
   get moved(): MovedSession {
     const { record, length } = this.#settled;
-    return { stream: this.#stream, record: record && { ...record, statements: record.statements.slice(0, length) } };
+    return {
+      stream: this.#stream,
+      spilled: this.#scope.spilled,
+      record: record && { ...record, statements: record.statements.slice(0, length) },
+    };
   }
 
   /** Whether the connection is as good as new, once its transaction is rolled back. */
@@ -154,12 +159,17 @@ export class HranaSession<Pages> {
     return !this.#scope.isAutocommit;
   }
 
+  /** Replays the next part of a moved session's record, ahead of its request. Returns false if that fails. */
+  adopt(request: SessionRequest, hasLock: boolean, part: TransactionRecord): boolean {
+    this.#scope.beginRequest(request, request.endpoint !== "query", hasLock);
+    return this.#scope.adopt(part);
+  }
+
   /** Starts a request. `hasLock` is true if the session holds the write lock. */
   begin(request: SessionRequest, hasLock: boolean, limit: RunLimit): SessionStep<Pages> {
     const { endpoint, format, body, options, moved } = request;
     const scope = this.#scope;
     scope.beginRequest(request, endpoint !== "query", hasLock);
-    if (moved?.record && !scope.adopt(moved.record)) return failedStep(notMoved);
     if (moved?.stream) [this.#stream, this.#texts] = [moved.stream, moved.stream.texts];
     if (format === "transaction") {
       const continuation = decodeContinuation(body);
@@ -207,6 +217,7 @@ export class HranaSession<Pages> {
 
   /** Notes the state to which an inline session returns if it moves. Returns false if it could not move from this state. */
   #settle(): boolean {
+    this.#scope.spillIfLong();
     const { record } = this.#scope;
     if (record !== null) this.#settled = { record, length: record.statements.length };
     return record !== null;

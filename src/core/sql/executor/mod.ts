@@ -2,8 +2,21 @@
 export { analyse } from "./analyse.ts";
 export * from "./direct-runner.ts";
 export { replyAfterEnd } from "./ended-transaction.ts";
-export { failedStep, HranaSession, type MovedSession, type SessionRequest, type SessionStep } from "./hrana-session.ts";
+export {
+  failedStep,
+  HranaSession,
+  type MovedSession,
+  notMoved,
+  type SessionRequest,
+  type SessionStep,
+} from "./hrana-session.ts";
 export { RunContext } from "./run-context.ts";
 export type { SessionOptions } from "./session-scope.ts";
 export { StatementRunner } from "./statement-runner.ts";
-export { decodeRecord, type TransactionRecord } from "./transaction-record.ts";
+export {
+  decodeRecord,
+  encodeRecord,
+  type RecordSpill,
+  type SpilledRecord,
+  type TransactionRecord,
+} from "./transaction-record.ts";

@@ -14,7 +14,14 @@ import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
 import type { Pause } from "./run-statement.ts";
 import { isPlainRead, isWrite, Scope } from "./scope.ts";
-import { replay, Tape, type TransactionRecord } from "./transaction-record.ts";
+import {
+  type RecordSpill,
+  recordBytesMax,
+  replay,
+  type SpilledRecord,
+  Tape,
+  type TransactionRecord,
+} from "./transaction-record.ts";
 
 export interface SessionOptions {
   /** The next baton, if the transaction stays open. */
@@ -42,6 +49,8 @@ export interface SessionSettings {
   readonly tableRules?: TableRules | undefined;
   /** True on the main thread. A request that needs more than short statements halts there, and the session moves to a reader thread. */
   readonly isInline?: boolean;
+  /** Lets an inline transaction grow to any length. */
+  readonly spill?: RecordSpill | undefined;
   /** The database's time limit for a request on the writer, or 0 for none. */
   readonly timeoutMs?: number;
   /** Returns false if the lock does not cover a database that was attached later. */
@@ -64,6 +73,8 @@ const openingBytesMax = 1024;
 
 /** A transaction whose statements took longer is not replayed, because all other writes would have to wait for that. */
 const replayedMsMax = 500;
+/** A record that has spilled once does so again at this size, while its objects are still cheap to collect. */
+const spilledPartBytes = 64 * 1024;
 const savepointVerbs = ["savepoint", "release", "rollback"] as const;
 
 /** Whether a statement only reads or changes rows, or handles a savepoint that can't be confused with one of the writer's. */
@@ -122,10 +133,29 @@ export class SessionScope extends Scope {
 
   /** The open transaction's record, or null if there is none that another connection could replay. */
   get record(): TransactionRecord | null {
-    const msMax = Math.min(replayedMsMax, (this.#settings.timeoutMs || Number.POSITIVE_INFINITY) / 4);
-    const isLost = this.#tape?.isReplayable === false || this.#tookMs > msMax || this.isAutocommit;
+    const isTooSlow = this.#settings.spill === undefined && this.#isTooSlowForWriter;
+    const isLost = this.#tape?.isReplayable === false || isTooSlow || this.isAutocommit;
     if (this.#record !== null && (isLost || this.#hasTemporaryObjects)) this.#record = this.#tape = null;
     return this.#record;
+  }
+
+  get #isTooSlowForWriter(): boolean {
+    return this.#tookMs > Math.min(replayedMsMax, (this.#settings.timeoutMs || Number.POSITIVE_INFINITY) / 4);
+  }
+
+  /** The statements that precede `record`. Only a reader thread can replay such a transaction. */
+  get spilled(): SpilledRecord | null {
+    return this.#settings.spill?.spilled ?? null;
+  }
+
+  /** Call between requests. Spills the record if it is more than the writer would replay. */
+  spillIfLong(): void {
+    const { record, recordBytes } = this;
+    const isLong =
+      this.spilled === null ? recordBytes > recordBytesMax || this.#isTooSlowForWriter : recordBytes > spilledPartBytes;
+    if (record === null || !isLong || this.#settings.spill?.append(record) !== true) return;
+    this.#record = { ...record, counters: this.connection.counters(), statements: [] };
+    this.#tape = null;
   }
 
   /** Whether the open transaction has written to the database without taking the lock. */
@@ -141,13 +171,14 @@ export class SessionScope extends Scope {
     return this.isAltered && hasTemporaryObjects(this.connection);
   }
 
-  /** Continues a transaction that began on another connection to the same snapshot. Returns false if that fails. */
+  /** Replays a record, or its next part, of a transaction that began on another connection to the same snapshot. Returns false if that fails. */
   adopt(record: TransactionRecord): boolean {
-    if (this.change("begin", record.mode) !== null) return false;
-    this.#record &&= record;
+    const isFirstPart = this.isAutocommit;
+    if (isFirstPart && this.change("begin", record.mode) !== null) return false;
+    this.#record &&= isFirstPart ? record : null;
     this.#chooseRowIds();
     const isSame = replay(this.context, record, "same") === null;
-    this.#hasOptimisticWrites = this.connection.totalChanges !== record.counters.totalChanges;
+    this.#hasOptimisticWrites ||= this.connection.totalChanges !== record.counters.totalChanges;
     return isSame;
   }
 
@@ -161,6 +192,7 @@ export class SessionScope extends Scope {
     if (record === null) this.#leaveMainThread();
     const tape = record && new Tape(this.connection, this.#tape);
     if (tape !== null) record?.statements.push(tape.record);
+    if (tape !== null && this.#settings.spill !== undefined) tape.bytesMax = 2 * recordBytesMax;
     this.#tape = tape;
     this.#beganMs = this.context.clock.monotonicMs();
     this.#chooseRowIds();
@@ -222,7 +254,7 @@ export class SessionScope extends Scope {
     // A COMMIT with violated foreign keys must fail here, because that leaves the transaction open.
     if (type !== "commit" || !isOptimistic(this.mode) || this.connection.hasDeferredViolations)
       return super.change(type, mode);
-    const record = this.#hasLock ? null : this.record;
+    const record = this.#hasLock || this.spilled !== null ? null : this.record;
     if (record === null) {
       this.#leaveMainThread();
       return super.change(type);

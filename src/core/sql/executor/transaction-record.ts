@@ -32,7 +32,20 @@ export interface TransactionRecord {
   readonly statements: RecordedStatement[];
 }
 
-const recordBytesMax = 1024 * 1024;
+/** The beginning of a record, as encoded records that lie one after another in a file. */
+export interface SpilledRecord {
+  readonly path: string;
+  readonly partSizes: readonly number[];
+}
+
+/** Takes the statements that don't fit into a record in memory. */
+export interface RecordSpill {
+  readonly spilled: SpilledRecord | null;
+  /** Returns false if the statements could not be stored. */
+  append(record: TransactionRecord): boolean;
+}
+
+export const recordBytesMax = 1024 * 1024;
 const readsLastId = wordFinder(["last_insert_rowid"], "call");
 /** Estimated memory of a statement's objects, and of a value's. */
 const [statementBytes, valueBytes] = [256, 48];
@@ -85,6 +98,8 @@ export class Tape implements StatementTape {
   readonly assigned: (readonly [value: string, isIndirect: boolean])[] = [];
   readonly #connection: SqlConnection;
   #cellCount: number;
+  /** A record that can spill may exceed the usual limit until the end of a request. */
+  bytesMax = recordBytesMax;
 
   constructor(connection: SqlConnection, previous: Tape | null, original?: RecordedStatement) {
     this.#connection = connection;
@@ -94,7 +109,7 @@ export class Tape implements StatementTape {
   }
 
   get isReplayable(): boolean {
-    return this.bytes <= recordBytesMax;
+    return this.bytes <= this.bytesMax;
   }
 
   spoil(): void {

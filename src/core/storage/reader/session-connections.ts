@@ -60,7 +60,9 @@ export class SessionConnections {
     this.#sizes = sizes;
     this.#memory = memory;
     this.#options = options;
-    this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY, { hasLookaside: false });
+    const { cacheBytes } = options;
+    const below = { hasLookaside: false, ...(cacheBytes !== undefined && { cacheBytes }) };
+    this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY, below);
     this.#below.idleMax += sizes.idleSessionsMax / 8;
     view.pools.push(this);
   }

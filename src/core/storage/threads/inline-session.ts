@@ -12,6 +12,8 @@ interface InlineSessionParts {
   readonly at: LogIndex;
   readonly reads: ShortReads;
   readonly worker: InlineReadWorker["sessions"];
+  /** True for a session of the embedding application, which stays on this thread however many short statements it runs. */
+  readonly isEmbedded: boolean;
   /** Is charged for a request that had to be abandoned. */
   readonly budget: InlineBudget;
   readonly events: SessionEvents;
@@ -27,16 +29,19 @@ interface InlineSessionParts {
 export class InlineSession implements ReaderSession {
   readonly sinceMs: number;
   readonly #parts: InlineSessionParts;
+  readonly #removeSpill: (() => void) | null;
   #moved: ReaderSession | null = null;
   #state: "open" | "committing" | "left" = "open";
 
   constructor(parts: InlineSessionParts) {
     this.#parts = parts;
+    this.#removeSpill = parts.isEmbedded ? parts.worker.allowSpill(parts.id) : null;
     this.sinceMs = parts.clock.monotonicMs();
   }
 
   command(command: SessionCommand, isNewest: boolean): void {
     const { reads, worker, id, at } = this.#parts;
+    if (command.type === "end") this.#removeSpill?.();
     if (this.#state === "left") this.#moved?.command(command, isNewest);
     else if (command.type === "end") {
       reads.scheduler.attempt(() => worker.receive(id, at, command));

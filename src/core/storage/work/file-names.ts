@@ -22,6 +22,9 @@ export function openNameless(
 export const transactionName = (session: number, attached = 0): string =>
   `transaction-${session}${attached === 0 ? "" : `-${attached}`}.tmp`;
 
+/** Name of the spill file for an inline session's statements. */
+export const recordName = (session: number): string => `transaction-${session}-0.tmp`;
+
 /** Whether a file in the data directory is a temporary file left by an earlier process. */
 export const isLeftover = (name: string): boolean =>
   /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick)\.tmp$/.test(name);

@@ -86,6 +86,8 @@ export const inlineSession = {
   /** A session moves once its record, or its lists of about 1,000 pages, are larger, so that moving and committing stay cheap. */
   recordBytesMax: 128 * 1024,
   listBytesMax: 32 * 1024,
+  /** The embedding application's sessions spill their records instead, and stay up to about 100,000 pages. */
+  embeddedListBytesMax: 4 * 1024 * 1024,
 };
 
 /** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
