@@ -86,7 +86,9 @@ export async function buildPackage(out: string): Promise<void> {
 }
 
 if (import.meta.main) {
-  for (const { path, content } of await Promise.all((["distances", "libc", "page-check"] as const).map(compileWat)))
+  for (const { path, content } of await Promise.all(
+    (["distances", "libc", "page-check", "text-length"] as const).map(compileWat),
+  ))
     writeFileSync(path, content);
   await buildPackage(join(root, "dist/npm"));
 }

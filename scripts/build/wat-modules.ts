@@ -3,7 +3,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import startWabt from "wabt";
 
-const folders = { distances: "sql/vectors", libc: "sql/wasm", "page-check": "storage/pages" } as const;
+const folders = {
+  distances: "sql/vectors",
+  libc: "sql/wasm",
+  "page-check": "storage/pages",
+  "text-length": "sql/wasm",
+} as const;
 
 /** Returns the path and the content of the TypeScript file that holds a compiled module. */
 export async function compileWat(

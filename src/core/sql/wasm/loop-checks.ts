@@ -3,6 +3,7 @@
 // is left, the module calls a host function, which may throw.
 
 import { assert, present } from "../../base/mod.ts";
+import { withFastLength } from "./fast-length.ts";
 import { withFastLibc } from "./fast-libc.ts";
 import { Instruction, skipInstruction } from "./instructions.ts";
 import {
@@ -180,7 +181,7 @@ function withoutMatchRecursion(module: WasmModule): WasmModule {
 }
 
 /**
- * Returns SQLite's build with checks and a faster libc, or the same bytes if it has them. Checks cost most in `LIKE` and in searches
+ * Returns SQLite's build with checks and faster routines, or the same bytes if it has them. Checks cost most in `LIKE` and in searches
  * of a B-tree, despite these exceptions:
  * - A leaf loop passes over one value at most, so it only tallies.
  * - The dispatch loop of the bytecode interpreter, which is the largest function, calls SQLite's own progress handler.
@@ -192,7 +193,7 @@ export function withSqliteChecks(bytes: Uint8Array<ArrayBuffer>): Uint8Array<Arr
   const exports = new WasmModule(bytes).exports();
   if (exports.has(checkExport)) return bytes;
   const module = withoutMatchRecursion(new WasmModule(bytes));
-  const functions = withFastLibc(module.functions()).map(readFunction);
+  const functions = withFastLength(withFastLibc(module.functions())).map(readFunction);
   const first = module.imported(Kind.function);
   const bodyOf = (index = -1): FunctionBody | undefined => functions[index - first];
   const allocator = new Set(

@@ -46,6 +46,17 @@ export interface FunctionBody extends RawFunction {
   readonly callees: readonly number[];
 }
 
+export const decodeWasm = (base64: string): Uint8Array =>
+  Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+
+const isEqual = (one: Uint8Array | readonly number[], other: ArrayLike<number>): boolean =>
+  one.length === other.length && one.every((byte, at) => byte === other[at]);
+
+export const isSameFunction = (one: RawFunction, other: RawFunction): boolean =>
+  isEqual(one.bytes, other.bytes) &&
+  isEqual(one.type.parameters, other.type.parameters) &&
+  isEqual(one.type.results, other.type.results);
+
 /** Returns the parts after their total length. */
 const withLength = (parts: Parts): Parts => [
   Uint8Array.from(number(parts.reduce((sum, { length }) => sum + length, 0))),
