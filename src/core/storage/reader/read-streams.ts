@@ -1,7 +1,7 @@
-import { assert, mayTakeMore, type RequestId } from "../../base/mod.ts";
+import { assert, type RequestId } from "../../base/mod.ts";
 import type { ReadRun, ReadStep } from "../../sql/results/mod.ts";
 import { orUnusable } from "../databases/mod.ts";
-import type { FromReader, RequestLimit, ThreadPorts } from "../work/mod.ts";
+import { type FromReader, hasStreamSlot, type RequestLimit, type ThreadPorts } from "../work/mod.ts";
 
 /** A large result or a backup that is produced chunk by chunk. Call `close` exactly once, even when stopping early. */
 export type ChunkSource = Pick<ReadRun, "next" | "close">;
@@ -28,11 +28,10 @@ export class ReadStreams {
     this.#countMax = countMax;
   }
 
-  /** Whether a database may open another stream without exceeding its fair share. */
-  hasRoomFor(database: string | undefined): boolean {
-    if (database === undefined) return true;
-    const own = [...this.#streams.values()].filter((stream) => stream.database === database);
-    return mayTakeMore(own.length, this.#countMax - this.#streams.size);
+  /** Whether a database may open another stream, and still leaves a slot for each of the databases that wait for one. */
+  hasRoomFor(database: string | undefined, slotQueue: readonly (string | undefined)[] = []): boolean {
+    if (slotQueue.includes(database)) return false;
+    return hasStreamSlot([...this.#streams.values()], this.#countMax - slotQueue.length, database);
   }
 
   /** Registers a stream whose first bytes have been sent. */

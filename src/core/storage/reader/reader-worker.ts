@@ -1,4 +1,4 @@
-import { assert, freeIfLong, type LogIndex } from "../../base/mod.ts";
+import { assert, freeIfLong, type LogIndex, type RequestId } from "../../base/mod.ts";
 import { analyse } from "../../sql/executor/mod.ts";
 import { disallowedPragma, noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { noMemoryForResponse, plainFailure, type ReadStep, type RunLimit, refusal } from "../../sql/results/mod.ts";
@@ -8,6 +8,7 @@ import { encodePageChunk, type PageList } from "../pages/mod.ts";
 import {
   beginCancelToken,
   buffersOf,
+  type Contention,
   type FromReader,
   failedRequest,
   handleMessage,
@@ -61,13 +62,18 @@ export class ReaderWorker {
   readonly #sessions: SessionWorker;
   readonly #packer = new ResultPacker();
   #gatheringSinceMs = 0;
+  /** Applies to the current batch. */
+  #contention: Contention | undefined;
   #longWrite: LongWrite | null = null;
   readonly #spareWriters: Sqlite[] = [];
   /** Messages that wait for a new SQLite instance, in order. */
   readonly #held: ToReader[] = [];
 
   readonly #handlers: MessageHandlers<ToReader> = {
-    read: ({ at, requests }) => this.#read(at, unpackRequests(requests)),
+    read: ({ at, requests, contention }) => {
+      this.#contention = contention;
+      this.#read(at, unpackRequests(requests));
+    },
     backup: (message) =>
       message.command.vacuum
         ? this.#parts.loadWriter().then((sqlite) => this.#backup(message, sqlite))
@@ -112,7 +118,8 @@ export class ReaderWorker {
     this.#parts = parts;
     this.#view = new ReaderView(sqlite, parts, parts.base);
     this.#recycler = new SqliteRecycler(sqlite, parts.loadSqlite);
-    this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax, { hasScanCache: true });
+    // One connection is left for small results while streams hold all others.
+    this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax + 1, { hasScanCache: true });
     this.#watchedConnections = new SnapshotConnections(this.#view, RecordedPages, 1);
     this.#streams = new ReadStreams(parts.post, longAnswersMax);
     this.#sessions = new SessionWorker(this.#view, parts, { cells: parts.cells, progress: parts.progress });
@@ -165,7 +172,7 @@ export class ReaderWorker {
     const fail = (message: string): ThreadResult => failedRequest(request, "SQLITE_ERROR", message, null);
     try {
       if (request.endpoint === "watch") return this.#watch(request, at);
-      return snapshot === null ? tooManyStreams : orDamage(snapshot, () => this.#start(request, snapshot), fail);
+      return snapshot === null ? noMemoryForResponse : orDamage(snapshot, () => this.#start(request, snapshot), fail);
     } catch (error) {
       if (!(error instanceof SqliteCrash)) throw error;
       this.#packer.add(request.id, fail(error.message));
@@ -201,15 +208,19 @@ export class ReaderWorker {
     }
     const run = shown.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
     if ("to" in run) return run;
-    this.#packer.counter.add(endpoint, options.transaction, statements);
     this.#parts.collector?.begin();
+    limit.stopAtMs = this.#contention?.trialMs ?? 0;
     const first = run.next(chunkBytes);
+    limit.stopAtMs = 0;
     this.#parts.collector?.end(limit.elapsedMs, parsed.value, options.database);
-    if (first.type === "stream") {
-      if (!this.#streams.hasRoomFor(options.database)) {
-        run.close();
-        return tooManyStreams;
-      }
+    const isLarge = first.type === "stream";
+    if (limit.isSlow || (isLarge && !this.#streams.hasRoomFor(options.database, this.#contention?.slotQueue))) {
+      run.close();
+      this.#parts.collector?.retract();
+      return this.#postpone(id, isLarge);
+    }
+    this.#packer.counter.add(endpoint, options.transaction, statements);
+    if (isLarge) {
       const ended = (): void => {
         this.#packer.counter.tally("query", run.tally);
         this.#connections.give(snapshot);
@@ -225,20 +236,37 @@ export class ReaderWorker {
     return first.type === "json" ? { ...first, statements } : first;
   }
 
+  /** Hands a read back to the pool, which sends it again in its turn. */
+  #postpone(id: RequestId, isLarge: boolean): ThreadResult {
+    this.#parts.post({ type: "postponed", id, isLarge });
+    return stopped;
+  }
+
   /** `sqlite`: the instance for a vacuumed copy. */
   #backup(message: BackupMessage, sqlite: Sqlite | null): void {
-    const snapshot = this.#streams.hasRoomFor(message.command.database) ? this.#connections.take(message.at) : null;
-    const result = snapshot && orDamage(snapshot, () => this.#beginBackup(message, snapshot, sqlite), textError);
-    if (snapshot !== null && result?.type !== "stream") this.#connections.give(snapshot);
-    this.#packer.add(message.id, result ?? tooManyStreams);
+    const result = this.#tryBackup(message, sqlite);
+    this.#packer.add(message.id, result);
     this.#flush(true);
+  }
+
+  #tryBackup(message: BackupMessage, sqlite: Sqlite | null): ThreadResult {
+    const skip = (result: ThreadResult): ThreadResult => {
+      sqlite?.retire();
+      return result;
+    };
+    if (!beginCancelToken(this.#parts.cells, message.cancelToken)) return skip(stopped);
+    if (!this.#streams.hasRoomFor(message.command.database)) return skip(this.#postpone(message.id, true));
+    const snapshot = this.#connections.take(message.at);
+    if (snapshot === null) return skip(noMemoryForResponse);
+    const result = orDamage(snapshot, () => this.#beginBackup(message, snapshot, sqlite), textError);
+    if (result.type !== "stream") this.#connections.give(snapshot);
+    return result;
   }
 
   #beginBackup(message: BackupMessage, snapshot: SnapshotConnection, sqlite: Sqlite | null): ThreadResult {
     const { id, command, cancelToken } = message;
     const { database } = command;
-    const { cells, files, dir } = this.#parts;
-    if (!beginCancelToken(cells, cancelToken)) return stopped;
+    const { files, dir } = this.#parts;
     const limit = new RequestLimit(this.#parts, cancelToken);
     const fail = (reply: ThreadResult): ThreadResult => (limit.stopReason() === "stopped" ? stopped : reply);
     const tools = sqlite && { sqlite, files, scratchPath: `${dir}/${scratchName(id)}` };
@@ -295,5 +323,4 @@ function readList(pages: SnapshotPages, { pgnos }: PageList): Uint8Array<ArrayBu
 const noMoreBytes = (): ReadStep => ({ type: "chunk", bytes: new Uint8Array(0), state: "done" });
 
 const textError = (message: string): ThreadResult => refusal("FAILED", message);
-const tooManyStreams = textError("too many large results are being streamed: try again later");
 const stopped: ThreadResult = { type: "stopped" };

@@ -5,6 +5,9 @@
  * from outside. It first names each thread's condition, and takes back the reads that wait behind a slow one. From all conditions together it
  * then decides whether fresh reads still have a thread. If not, it starts an extra one, and preempts a long read until that is ready.
  * Moving or restarting a read is safe, because a read changes nothing.
+ *
+ * Once every core has a long read, another thread would take memory and finish nothing sooner, so further long reads wait for their turn.
+ * A read that may be endless doesn't count, and therefore can't keep the others waiting.
  */
 import { stuckMs } from "./read-job.ts";
 import type { ReaderThread } from "./reader-thread.ts";
@@ -74,25 +77,33 @@ export interface PoolFacts {
   /** The number of threads, without those that this check has ended. */
   readonly threads: number;
   readonly threadsMax: number;
+  /** The cores, less the running long reads that can be expected to end soon. It is negative if those outnumber the cores. */
+  readonly spareCores: number;
+  /** Whether one of those reads can make way for fresh ones. */
+  readonly canPreempt: boolean;
   /** The long read whose turn is next is "shut-out" if it has to avoid every thread. */
   readonly nextLongRead: "none" | "waiting" | "shut-out";
 }
 
 export interface PoolDecision {
   readonly startsThread: boolean;
-  readonly mayPreempt: boolean;
+  /** Whose read may be preempted for a fresh one. "greedier": its own database's, or that of a database with more long reads. */
+  readonly preempts: "none" | "greedier" | "any";
 }
 
-export function decideCapacity({ conditions, threads, threadsMax, nextLongRead }: PoolFacts): PoolDecision {
+export function decideCapacity(facts: PoolFacts): PoolDecision {
+  const { conditions, threads, threadsMax, spareCores, canPreempt, nextLongRead } = facts;
   const count = (condition: ThreadCondition): number => conditions.filter((one) => one === condition).length;
   const blockedForLong = count("reserved") + count("stuck-for-long");
   const free = threads - blockedForLong - count("stuck");
   const isStarting = conditions.includes("starting");
   // The last free thread is kept for fresh reads.
   const isCrowded = nextLongRead === "shut-out" || (nextLongRead === "waiting" && free <= 1);
-  const needsThread = blockedForLong === threads || isCrowded;
+  const isBlocked = blockedForLong === threads;
+  if (isBlocked && spareCores < 0 && canPreempt) return { startsThread: false, preempts: "any" };
+  const needsThread = isBlocked || (isCrowded && spareCores > 0);
   return {
     startsThread: needsThread && !isStarting && threads < threadsMax,
-    mayPreempt: free === 0 || (free === 1 && isStarting),
+    preempts: free === 0 || (free === 1 && isStarting) ? "greedier" : "none",
   };
 }

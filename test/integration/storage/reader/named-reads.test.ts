@@ -67,6 +67,20 @@ test("unread large responses of one database don't block large responses of othe
   for (const { body } of unread) await body?.cancel();
 });
 
+test.each(["", "db=a"])(
+  "more large results and backups at once than there are stream slots all succeed (?%s)",
+  async (query) => {
+    const { ask } = await opened();
+    const sql =
+      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3) SELECT zeroblob(120000) FROM n";
+    const read = (): Promise<string> => ask(`/db/query?${query}`, [sql]);
+    const { length } = await read();
+    const reads = Array.from({ length: 40 }, read);
+    expect((await ask(`/db/backup?${query}`)).slice(0, 15)).toBe("SQLite format 3");
+    for (const body of await Promise.all(reads)) expect(body.length, body.slice(0, 80)).toBe(length);
+  },
+);
+
 test("scans and live queries of a large database see each change, and its copy sees none", async () => {
   const { db, ask } = await opened();
   const large = db.database("a");

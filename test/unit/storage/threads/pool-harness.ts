@@ -47,6 +47,8 @@ export class ThreadDouble {
   readonly frames: number[];
   terminated = false;
   isReady = false;
+  /** The limit for each read of its batch. */
+  trialMs = Infinity;
   /** Runs user-defined functions as a real thread does. Null if the pool has none. */
   readonly calls: ReportedCalls | null;
   /** Number of progress checks that its running statement has passed. By default, a silent thread counts as working. */
@@ -67,6 +69,7 @@ export class ThreadDouble {
     this.received.push(message);
     if ("frames" in message) this.frames.push(...message.frames.map(({ index }) => index));
     if (message.type === "read") this.#batch = unpackRequests(message.requests);
+    if (message.type === "read") this.trialMs = message.contention?.trialMs || Infinity;
     if (message.type === "backup") this.#batch = [message];
   }
 

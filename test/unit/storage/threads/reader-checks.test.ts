@@ -57,7 +57,28 @@ test.each<[conditions: ThreadCondition[], next: PoolFacts["nextLongRead"], start
 )(
   "a pool of at most three threads has %j, and its next long read is %s",
   (conditions, nextLongRead, startsThread, mayPreempt) => {
-    const facts = { conditions, threads: conditions.length, threadsMax: 3, nextLongRead };
-    expect(decideCapacity(facts)).toEqual({ startsThread, mayPreempt });
+    const facts = {
+      conditions,
+      threads: conditions.length,
+      threadsMax: 3,
+      spareCores: 1,
+      canPreempt: true,
+      nextLongRead,
+    };
+    expect(decideCapacity(facts)).toEqual({ startsThread, preempts: mayPreempt ? "greedier" : "none" });
+  },
+);
+
+test.each<[third: ThreadCondition, spareCores: number, canPreempt: boolean, startsThread: boolean, preempts: string]>([
+  ["idle", 0, true, false, "none"],
+  ["stuck-for-long", 0, true, true, "greedier"],
+  ["stuck-for-long", -1, true, false, "any"],
+  ["stuck-for-long", -1, false, true, "greedier"],
+])(
+  "two threads have long reads and a third is %s, with %i spare cores (can preempt: %s)",
+  (third, spareCores, canPreempt, startsThread, preempts) => {
+    const conditions = ["stuck-for-long", "stuck-for-long", third] as const;
+    const facts: PoolFacts = { conditions, threads: 3, threadsMax: 9, spareCores, canPreempt, nextLongRead: "waiting" };
+    expect(decideCapacity(facts)).toEqual({ startsThread, preempts });
   },
 );

@@ -253,20 +253,31 @@ describe("a reader thread", () => {
     expect(await reader.next("broken")).toMatchObject({ id: second.id });
   });
 
-  test("a reader thread streams at most 32 large results at once, and rejects further ones", async () => {
+  test("a reader thread streams at most 32 large results at once, hands back further ones, and still answers small ones", async () => {
     const reader = await node.reader();
     const endless = query("WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT i, i, i, i FROM c");
     const requests = Array.from({ length: 34 }, () => node.request(endless));
     const results = await node.read(reader, requests);
     expect(results.filter(({ type }) => type === "stream").length).toBe(32);
-    expect(results.slice(32).map(resultText)).toEqual(
-      Array(2).fill("500 too many large results are being streamed: try again later"),
-    );
+    expect(results.slice(32).map(({ type }) => type)).toEqual(["stopped", "stopped"]);
+    expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
     for (const { id } of requests.slice(0, 32)) {
       reader.post({ type: "cancel-stream", id });
       await reader.next("broken");
     }
     expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
+  });
+
+  test("a reader thread hands back a read that outlasts its trial, or that would overtake others for a stream slot", async () => {
+    const reader = await node.reader();
+    const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT";
+    for (const [column, contention] of [
+      ["count(*)", { trialMs: 5, slotQueue: [] }],
+      ["zeroblob(100000)", { trialMs: 0, slotQueue: [undefined] }],
+    ] as const) {
+      const request = node.request(query(`${endless} ${column} FROM c`));
+      expect(await node.read(reader, [request], node.committed, contention)).toMatchObject([{ type: "stopped" }]);
+    }
   });
 
   test("a checkpoint completes once the reader thread confirms that it has released the old page versions", async () => {

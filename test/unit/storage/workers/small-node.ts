@@ -11,6 +11,7 @@ import type { EntryRows } from "../../../../src/core/storage/rows/mod.ts";
 import {
   type BackupCommand,
   type CommitWork,
+  type Contention,
   createAppendsPosted,
   createCancelTokens,
   DiskWatch,
@@ -270,11 +271,22 @@ export class SmallNode {
   }
 
   /** Reads the latest committed snapshot, or an older one. */
-  async read(reader: Reader, requests: readonly StatementRequest[], at = this.committed): Promise<UnpackedResult[]> {
-    reader.post({ type: "read", frames: this.#news(reader), at, requests: packRequests(requests).packed });
+  async read(
+    reader: Reader,
+    requests: readonly StatementRequest[],
+    at = this.committed,
+    contention?: Contention,
+  ): Promise<UnpackedResult[]> {
+    reader.post({
+      type: "read",
+      frames: this.#news(reader),
+      at,
+      requests: packRequests(requests).packed,
+      ...(contention && { contention }),
+    });
     const results: UnpackedResult[] = [];
     for (let isDone = false; !isDone; ) {
-      const message = await reader.next("results");
+      const message = await reader.next("results", "postponed");
       results.push(...unpackResults(message.results));
       isDone = message.done;
     }
