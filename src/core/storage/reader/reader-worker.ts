@@ -1,6 +1,6 @@
 import { assert, freeIfLong, type LogIndex, type RequestId } from "../../base/mod.ts";
 import { analyse } from "../../sql/executor/mod.ts";
-import { disallowedPragma, noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { disallowedPragma, noSuchDatabase, type ParsedBody, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { noMemoryForResponse, plainFailure, type ReadStep, type RunLimit, refusal } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { RecordedPages, SnapshotPages } from "../files/mod.ts";
@@ -13,6 +13,7 @@ import {
   failedRequest,
   handleMessage,
   type MessageHandlers,
+  type PostponeCause,
   type ReaderData,
   RequestLimit,
   ResultPacker,
@@ -217,7 +218,7 @@ export class ReaderWorker {
     if (limit.isSlow || (isLarge && !this.#streams.hasRoomFor(options.database, this.#contention?.slotQueue))) {
       run.close();
       this.#parts.collector?.retract();
-      return this.#postpone(id, isLarge);
+      return this.#postpone(id, causeOf(isLarge, parsed.value));
     }
     this.#packer.counter.add(endpoint, options.transaction, statements);
     if (isLarge) {
@@ -237,8 +238,8 @@ export class ReaderWorker {
   }
 
   /** Hands a read back to the pool, which sends it again in its turn. */
-  #postpone(id: RequestId, isLarge: boolean): ThreadResult {
-    this.#parts.post({ type: "postponed", id, isLarge });
+  #postpone(id: RequestId, cause: PostponeCause): ThreadResult {
+    this.#parts.post({ type: "postponed", id, cause });
     return stopped;
   }
 
@@ -255,7 +256,7 @@ export class ReaderWorker {
       return result;
     };
     if (!beginCancelToken(this.#parts.cells, message.cancelToken)) return skip(stopped);
-    if (!this.#streams.hasRoomFor(message.command.database)) return skip(this.#postpone(message.id, true));
+    if (!this.#streams.hasRoomFor(message.command.database)) return skip(this.#postpone(message.id, { type: "large" }));
     const snapshot = this.#connections.take(message.at);
     if (snapshot === null) return skip(noMemoryForResponse);
     const result = orDamage(snapshot, () => this.#beginBackup(message, snapshot, sqlite), textError);
@@ -306,6 +307,11 @@ export class ReaderWorker {
     const results = this.#packer.take();
     this.#parts.post({ type: "results", results, done: isLast }, buffersOf(results));
   }
+}
+
+function causeOf(isLarge: boolean, { statements }: ParsedBody): PostponeCause {
+  const [first] = statements;
+  return isLarge ? { type: "large" } : { type: "slow", sql: `${statements.length} ${first?.sql.slice(0, 2048)}` };
 }
 
 /** Reads the listed pages, coalescing consecutive ones into one read. */

@@ -59,7 +59,7 @@ export class ThreadDouble {
 
   constructor(cells: Int32Array, data: Pick<ReaderData, "calls" | "frames" | "progress">, events: WorkerEvents) {
     this.#cells = cells;
-    this.progress = data.progress.fill(1_000);
+    this.progress = data.progress.fill(10_000);
     this.#events = events;
     this.calls = data.calls && new ReportedCalls(data.calls, () => this.say({ type: "calls-begin" }));
     this.frames = data.frames.map(({ index }) => index);

@@ -13,7 +13,9 @@ describe("long reads", () => {
       for (const id of thread.batch) {
         if (thread.begin(id)) beganMs.set(thread, harness.nowMs);
         const elapsedMs = harness.nowMs - (beganMs.get(thread) ?? 0);
-        if (elapsedMs >= thread.trialMs) thread.say({ type: "postponed", id, isLarge: false });
+        thread.progress[0] = 20 * elapsedMs;
+        if (elapsedMs >= thread.trialMs)
+          thread.say({ type: "postponed", id, cause: { type: "slow", sql: `${costsMs.get(id)}` } });
         else if (!thread.isStopped(id) && elapsedMs < (costsMs.get(id) ?? 0)) return;
         thread.finishFirst();
       }
@@ -52,6 +54,16 @@ describe("long reads", () => {
     },
   );
 
+  test("once one read was preempted, similar ones wait without being preempted, and others still pass", () => {
+    const { add, run } = workload();
+    const scans = Array.from({ length: 16 }, () => add(1_000));
+    run(500);
+    expect(scans.filter(({ lane }) => lane === "long").length).toBeGreaterThan(12);
+    const other = add(30);
+    run(200);
+    expect(other.told).toEqual(["json"]);
+  });
+
   test("endless reads don't keep a long one waiting", () => {
     const { add, run } = workload();
     for (let count = 0; count < 4; count++) add(Infinity);
@@ -82,7 +94,7 @@ describe("large results", () => {
       return id;
     };
     const postpone = (read: ReadDouble): ReadDouble => {
-      thread.say({ type: "postponed", id: begin(), isLarge: true });
+      thread.say({ type: "postponed", id: begin(), cause: { type: "large" } });
       thread.answer([{ type: "stopped", id: read.id }], true);
       return read;
     };
