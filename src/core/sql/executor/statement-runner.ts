@@ -103,7 +103,7 @@ export class StatementRunner {
     // A load runs some of its statements without the authorizer.
     if (endpoint === "load" && options.tableRules !== undefined)
       return { type: "done", result: failedReply(mayNotLoad) };
-    if (kind === "group" && !mayShare(endpoint, body, options)) return move("alone");
+    if (kind === "group" && !mayShare(endpoint, body)) return move("alone");
     if (kind === "alone") context.connection.resetState();
     // This makes SQLite reject the same statements as on a read-only connection.
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=1");
@@ -347,9 +347,9 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
 }
 
 /** Returns false for a request that certainly can't run in the transaction of a group. */
-function mayShare(endpoint: StatementEndpoint, { hrana }: ParsedBody, options: StatementOptions): boolean {
-  // A load may end in a full rollback, and so does an interrupt.
-  if (hrana === undefined) return endpoint !== "load" && options.dbTimeoutMs === 0;
+function mayShare(endpoint: StatementEndpoint, { hrana }: ParsedBody): boolean {
+  // A load may end in a full rollback.
+  if (hrana === undefined) return endpoint !== "load";
   // Some settings can't change inside a transaction. `busy_timeout` is exempt: applications routinely set it, and it affects no result.
   return Object.keys(hrana.stream.settings).every((name) => name === "busy_timeout");
 }

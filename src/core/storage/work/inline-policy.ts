@@ -1,6 +1,7 @@
 /** Decides what runs inline. These limits affect speed but not correctness, because worker threads take all rejected work. */
 
 import type { ParsedBody } from "../../sql/request/mod.ts";
+import { liftedTimeoutMs } from "../../sql/results/mod.ts";
 import { sizeOf } from "./page-changes.ts";
 import type { InlineRequest, WorkRequest } from "./statement-messages.ts";
 
@@ -90,9 +91,16 @@ export const inlineSession = {
   embeddedListBytesMax: 4 * 1024 * 1024,
 };
 
+/** Inline work is stopped by its own deadline within about this time, so it can ignore a `db_timeout` that is no shorter. */
+const ignoredTimeoutMsMin = 10;
+
+/** A request whose limit is lifted is expected to be long. */
+const allowsInline = (dbTimeoutMs: number): boolean =>
+  dbTimeoutMs === 0 || (dbTimeoutMs >= ignoredTimeoutMsMin && dbTimeoutMs !== liftedTimeoutMs);
+
 /** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
 export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "endpoint">): boolean =>
-  body.length <= inline.requestBytesMax && format !== "batch" && options.dbTimeoutMs === 0;
+  body.length <= inline.requestBytesMax && format !== "batch" && allowsInline(options.dbTimeoutMs);
 
 /** Like `mayBeShortRead`, for an inline write. */
 export const mayBeShortWrite = (request: WorkRequest): boolean =>

@@ -47,6 +47,11 @@ export class RequestLimit implements RunLimit {
     this.#timeoutMs = elapsedMs;
   }
 
+  /** Time until the timeout, if there is one. */
+  get leftMs(): number {
+    return this.#timeoutMs + this.#pausedMs - this.elapsedMs;
+  }
+
   /** Time since the request began. */
   get elapsedMs(): number {
     return this.#parts.clock.monotonicMs() - this.#beganMs;

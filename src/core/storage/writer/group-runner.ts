@@ -171,10 +171,10 @@ export class GroupRunner {
     const place = parts === undefined ? 0 : (this.#writer.named.runner ?? this.#writer.runner).batchIndex;
     const message = isAborted ? abortMessageOf(job) : `${crash.message}; nothing of this request was written`;
     if (job.isDisplaced || (isAborted && job.limit?.stopReason() === "stopped")) settle(job, stoppedResult);
+    // Queued writes (`BatchLimit`) and requests with a `db_timeout` get their full time limit only when they run alone.
+    else if (isAborted && !job.alone && (parts !== undefined || job.groupAttempt !== null)) job.alone = true;
     else if (parts === undefined)
       settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message), true);
-    // Queued writes get their full time limit only when their batch runs alone (`BatchLimit`).
-    else if (isAborted && !job.alone) job.alone = true;
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
     else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
     // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
@@ -191,6 +191,9 @@ export class GroupRunner {
     const parsed = parseBody(format, body, this.#parts.bounds, groupSize);
     if (parsed.ok) job.body = parsed.value;
     else settle(job, refusedBody(parsed.error));
+    // With only one commit to make, a `GroupAttempt` could only waste time.
+    const { dbTimeoutMs, transaction } = request.options;
+    job.alone ||= dbTimeoutMs > 0 && groupSize === 1 && (transaction || job.body.statements.length === 1);
     return job;
   }
 
@@ -300,7 +303,7 @@ export class GroupRunner {
   #commit(group: Group, next: number): boolean {
     if (!this.#leaveFor(undefined, group, next)) return false;
     const ran = group.jobs.slice(group.from, next).filter((job) => !job.final);
-    if (this.#writer.connection.run("COMMIT").ok) {
+    if (this.#jobs.commitDefault(ran)) {
       // Preparing the request that ended the stretch may have changed a connection setting.
       this.#writer.connection.resetState();
       if (this.#append(ran, group)) return true;
@@ -352,6 +355,8 @@ export class GroupRunner {
     job.isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
+    // Neither a run that was rolled back nor the requests since then count against `db_timeout`.
+    else if (options.dbTimeoutMs > 0) job.limit?.expireAt(job.limit.elapsedMs + options.dbTimeoutMs);
     if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.dbTimeoutMs, 5 * slowMs))
       job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
     if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;

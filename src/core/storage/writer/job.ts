@@ -4,6 +4,7 @@ import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request
 import {
   isAutomatic,
   type JsonReply,
+  liftedTimeoutMs,
   move,
   namingLimit,
   type RunResult,
@@ -20,6 +21,7 @@ import {
   type ResultPacker,
   type WorkRequest,
 } from "../work/mod.ts";
+import type { GroupAttempt } from "./group-attempt.ts";
 
 /** One write request of a group. Rerunning it replaces its result, unless `final` is set. */
 export interface Job {
@@ -43,6 +45,8 @@ export interface Job {
   tally: RunTally | null;
   /** Null until the request starts in the engine thread. */
   limit: RequestLimit | null;
+  /** Null unless it has a `db_timeout` and its last run was in a group. */
+  groupAttempt: GroupAttempt | null;
   /** What its last run has added to the statement statistics. */
   attempt: Attempt | null;
   /** Whether it needs a transaction of its own. */
@@ -89,8 +93,9 @@ export function createJob(request: WorkRequest, body = noStatements): Job {
     mayHaveChanged: false,
     tally: null,
     limit: null,
+    groupAttempt: null,
     attempt: null,
-    alone: endpoint === "load" || options.dbTimeoutMs > 0 || endpoint === "commit",
+    alone: endpoint === "load" || options.dbTimeoutMs === liftedTimeoutMs || endpoint === "commit",
     isPostponed: false,
     isDisplaced: false,
     isLogged: false,

@@ -237,9 +237,8 @@ describe("requests that can't join a group commit", () => {
     expect(rows(made)).toBe("null");
   });
 
-  test("requests with db_timeout and SQL loads are moved out of the group commit", () => {
+  test("SQL loads are moved out of the group commit", () => {
     const made = database();
-    expect(made.inGroup("execute", ["SELECT 1"], { dbTimeoutMs: 1 })).toBe("alone");
     expect(made.inGroup("load", ["SELECT 1"])).toBe("alone");
   });
 

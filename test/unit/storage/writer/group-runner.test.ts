@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { joinBatch } from "../../../../src/core/sql/request/mod.ts";
+import { mayBeShortWrite } from "../../../../src/core/storage/work/mod.ts";
 import { GroupEngine, resultText, sqlite } from "./group-fixture.ts";
 
 async function freshEngine(): Promise<GroupEngine> {
@@ -40,7 +41,7 @@ describe("log entries of a group commit", () => {
     const options = { raftIndex: true };
     const answers = engine.run(
       { sql: [insert(1)], options },
-      { sql: [insert(2)], options: { raftIndex: true, dbTimeoutMs: 60_000 } },
+      { sql: ["BEGIN", insert(2), "COMMIT"], options },
       { sql: ["nonsense"], options },
       { sql: [insert(3)] },
     );
@@ -121,6 +122,37 @@ describe("malformed requests and timeouts in a group commit", () => {
       inserted(3),
     ]);
     expect(ids(engine)).toBe("1,3");
+  });
+
+  test("requests with a db_timeout share a log entry, and may run inline", async () => {
+    const engine = await freshEngine();
+    const before = engine.storage.entries;
+    const asks = [10, 500, 30_000].map((dbTimeoutMs) => ({ sql: [insert(dbTimeoutMs)], options: { dbTimeoutMs } }));
+    expect(engine.run(...asks)).toEqual([10, 500, 30_000].map(inserted));
+    expect(engine.storage.entries).toBe(before + 1);
+    expect(asks.every((ask) => mayBeShortWrite(engine.request(ask)))).toBe(true);
+  });
+
+  test("the time of a request that rolls its group back does not count against the db_timeout of others", async () => {
+    const engine = await freshEngine();
+    const options = { dbTimeoutMs: 0.2 };
+    const slow = { sql: [`INSERT INTO u ${endless} SELECT max(i) FROM c`], options: { dbTimeoutMs: 4 } };
+    expect(engine.run({ sql: [insert(1)], options }, slow, { sql: [insert(3)], options })).toEqual([
+      inserted(1),
+      '{"results":[{"error":"execute timeout"}]}',
+      inserted(3),
+    ]);
+  });
+
+  test("a request that outlasts its attempt in a group is applied once, and gets its whole db_timeout", async () => {
+    const ask = { sql: Array<string>(300).fill("INSERT INTO t(x) VALUES(1)"), options: { dbTimeoutMs: 0.2 } };
+    const alone = (await freshEngine()).runAlone(ask).split("rows_affected").length - 1;
+    const engine = await freshEngine();
+    const [answer = ""] = engine.run(ask, { sql: ["SELECT 1"] });
+    const count = answer.split("rows_affected").length - 1;
+    expect(answer).toContain("execute timeout");
+    expect(count).toBeGreaterThan(0.95 * alone);
+    expect(ids(engine).split(",")).toHaveLength(count);
   });
 
   test("a db_timeout that expires during a statement does not affect the other requests of the group commit", async () => {

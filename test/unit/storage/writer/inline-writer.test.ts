@@ -300,7 +300,7 @@ describe("the main-thread writer", () => {
     ["names a missing table", { sql: ["INSERT INTO nowhere VALUES(1)"] }],
     ["uses INSERT … SELECT", { sql: ["INSERT INTO t(name) SELECT 'x' FROM t"] }],
     ["fires a trigger", { sql: ["INSERT INTO watched VALUES(1)"] }],
-    ["has its own timeout", { ...insert("x"), options: { dbTimeoutMs: 1_000 } }],
+    ["has a very short timeout", { ...insert("x"), options: { dbTimeoutMs: 9 } }],
     ["follows an INSERT with DROP TABLE", { sql: ["INSERT INTO t(name) VALUES('y')", "DROP TABLE t"] }],
     ["has a large parameter", { sql: [["INSERT INTO t(name) VALUES(?)", "x".repeat(100_000)]] }],
   ])("the main-thread writer declines a whole group commit without any effect if a request %s", async (_, ask) => {
