@@ -45,6 +45,7 @@ const options = record<StatementOptions>({
   identity: primitive(),
   tableRules: rare(),
   idempotencyKey: rare(),
+  parts: rare(),
 });
 
 const entryFrames = record<EntryFrames>({

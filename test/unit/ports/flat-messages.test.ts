@@ -51,6 +51,7 @@ const options = shape<Requests["options"][number]>({
   settings: nothing,
   tableRules: nothing,
   idempotencyKey: nothing,
+  parts: nothing,
 });
 const frames = shape<EngineMessage<"executed">["frames"][number]>({
   index: scalar,

@@ -3,7 +3,7 @@ import type { CallName } from "../wire/mod.ts";
 
 // The cluster ID serves as a shared secret: only members and joining nodes know it, and no handshake reveals it.
 
-/** Calls that members make on their own behalf rather than for a client. */
+/** Calls that members make on their own behalf rather than for a single client. */
 const forMembers: ReadonlySet<CallName> = new Set([
   "heartbeat",
   "snapshot-describe",
@@ -19,6 +19,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "database-room",
   "node-state",
   "clock",
+  "queued",
 ]);
 
 export const isForMembers = (name: CallName): boolean => forMembers.has(name);

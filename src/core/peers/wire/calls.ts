@@ -158,6 +158,8 @@ export interface CallArguments {
    * Nodes up to 0.5.0 do not know this call, so they can't run it without the rules even if they check no permissions.
    */
   readonly restricted: CallArguments["statements"];
+  /** The same for queued writes, whose credentials are in the body (`encodeQueued`). Nodes up to 0.6.0 do not know this call. */
+  readonly queued: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {
     readonly format: "binary" | "delete" | "sql" | "sql-rowids";
@@ -220,6 +222,7 @@ export interface CallValues {
   readonly databases: StatementsValue;
   readonly once: StatementsValue;
   readonly restricted: StatementsValue;
+  readonly queued: StatementsValue;
   readonly import: StatementsValue;
   readonly backup: Nothing;
   readonly dump: Nothing;
@@ -248,4 +251,4 @@ export type CallError =
   | { readonly type: "unsupported" };
 
 /** The calls that forward a client's statements. */
-export type StatementsCallName = "statements" | "pipeline" | "databases" | "once" | "import" | "restricted";
+export type StatementsCallName = "statements" | "pipeline" | "databases" | "once" | "import" | "restricted" | "queued";

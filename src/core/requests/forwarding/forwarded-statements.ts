@@ -14,7 +14,7 @@ import {
   statementMappings,
   transactionMapping,
 } from "./leader-replies.ts";
-import type { Attempt, LeaderOperation } from "./leader-retry.ts";
+import { type Attempt, type LeaderOperation, refusedAttempt } from "./leader-retry.ts";
 
 /** The parts of the node that run forwarded statements, here or on another node. */
 export interface StatementRunners {
@@ -38,6 +38,9 @@ const counters = {
   request: { sent: "remote_requests", failed: "remote_requests_failed", retries: "num_client_request_retries" },
 } as const;
 
+/** The outcome of the call `queued` at a leader that doesn't know it, or doesn't know this node as a member. */
+export const queuedUnsupported: Attempt<never> = refusedAttempt("the leader accepts no batches of several clients");
+
 const rulesOf = (endpoint: ServiceCall["endpoint"]) => (endpoint === "catalog" ? "execute" : endpoint);
 
 /** Chooses the RPC for a request. A leader too old to know that RPC rejects it without running anything. */
@@ -58,25 +61,41 @@ function callNameOf(
   return isHrana(format) || format === "transaction" ? "pipeline" : "statements";
 }
 
+/** The attempts of a batch can differ in body and RPC, so each has its own `ForwardedStatements`. */
+interface BatchAttempt {
+  /** Undefined if the RPC follows from the request. */
+  readonly name: "queued" | undefined;
+  readonly sent: { count: number };
+}
+
 /** A statement request that is being forwarded to the leader, across all its attempts. */
 export class ForwardedStatements implements LeaderOperation<Reply> {
   readonly #runners: StatementRunners;
   readonly #call: ServiceCall;
   readonly #caller: Caller;
   readonly #recognition: Recognition;
+  readonly #name: "queued" | undefined;
   /** Number of attempts at other nodes. */
-  #sentCount = 0;
+  readonly #sent: { count: number };
   /** True once an attempt has gone without a reply. */
   #isAnswerLost = false;
   #isRunningHere = false;
   /** The address of the node that has the current attempt, unless that can only read. */
   writingAt: string | null = null;
 
-  constructor(runners: StatementRunners, call: ServiceCall, caller: Caller, recognition: Recognition) {
+  constructor(
+    runners: StatementRunners,
+    call: ServiceCall,
+    caller: Caller,
+    recognition: Recognition,
+    batch?: BatchAttempt,
+  ) {
     this.#runners = runners;
     this.#call = call;
     this.#caller = caller;
     this.#recognition = recognition;
+    this.#name = batch?.name;
+    this.#sent = batch?.sent ?? { count: 0 };
   }
 
   /** Returns null while the request runs on this node, which then lists it like any other. */
@@ -131,7 +150,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const forwardId = write?.forwardId(client.host.cluster.term) ?? null;
     const isExtensible = endpoint === "catalog" || asked.options.database !== undefined;
     const call = {
-      name: callNameOf(this.#call, client.host, hasKey),
+      name: this.#name ?? callNameOf(this.#call, client.host, hasKey),
       args: { endpoint, format, requestOptions, write: forwardId, isExtensible },
       authorization: this.#caller.authorization,
       body,
@@ -143,7 +162,13 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     client.send(leader, call, timeoutMs + refusalMs, signal, (received) => {
       const result = call.name === "restricted" ? deniedIfUnsupported(received) : received;
       this.writingAt = null;
-      if (write !== null) settle(write.remoteAttempt(result, mapping, leader));
+      if (
+        call.name === "queued" &&
+        result.type === "failed" &&
+        ["unsupported", "unauthorized"].includes(result.error.type)
+      )
+        settle(queuedUnsupported);
+      else if (write !== null) settle(write.remoteAttempt(result, mapping, leader));
       else if (hasKey) settle(this.#judged(keyedAttempt(result, mapping, leader)));
       // The request may have been a COMMIT. The retry finds out its outcome.
       else settle(this.#judged(hasBaton && result.type === "unanswered" ? result : attemptOf(result, mapping, leader)));
@@ -152,14 +177,14 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
 
   /** Updates the failure counter for the final reply. */
   count(reply: Reply): void {
-    const hasFailed = this.#sentCount > 0 && reply.type !== "json" && reply.type !== "stream";
+    const hasFailed = this.#sent.count > 0 && reply.type !== "json" && reply.type !== "stream";
     if (hasFailed) this.#runners.client.host.metrics.proxy[counters[rulesOf(this.#call.endpoint)].failed]++;
   }
 
   #countAttempt(): void {
     const { proxy, cluster } = this.#runners.client.host.metrics;
     const { sent, retries } = counters[rulesOf(this.#call.endpoint)];
-    if (this.#sentCount++ === 0) proxy[sent]++;
+    if (this.#sent.count++ === 0) proxy[sent]++;
     else {
       cluster[retries]++;
       cluster.num_client_retries++;

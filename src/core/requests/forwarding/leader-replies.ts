@@ -73,7 +73,8 @@ export function attemptOf<T, N extends CallName>(
 }
 
 /** Returns the leader's refusal of a client's credentials, with rqlite's status and text. */
-const notAuthorized = (operation: string): TextReply => refusal("UNAUTHORIZED", `remote ${operation} not authorized`);
+export const notAuthorized = (operation: string): TextReply =>
+  refusal("UNAUTHORIZED", `remote ${operation} not authorized`);
 
 /** Stands for an error whose body is streamed on to the client without being read. */
 const longFailure = plainFailure("the request has failed with a very long error");

@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Entropy, Timers } from "../../ports/mod.ts";
-import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
+import type { Caller, Reply, ServiceCall, StatementCall } from "../../service/mod.ts";
 import { errorReply, type Failure, isHrana, kindOf, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
 import {
   canceled,
@@ -17,6 +17,8 @@ import {
   summaryOfWork,
   withoutLeader,
 } from "../local/mod.ts";
+import type { BatchSender } from "./batch-senders.ts";
+import { type BatchRunners, ForwardedBatch } from "./forwarded-batch.ts";
 import { ForwardedStatements, type StatementRunners } from "./forwarded-statements.ts";
 import { ForwardedTask } from "./forwarded-task.ts";
 import { ForwardedWrite, ForwardIds } from "./forwarded-write.ts";
@@ -40,12 +42,12 @@ const unreachedReply = (failure: Failure): Reply =>
 
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
 export class StatementForwarder {
-  readonly #runners: StatementRunners;
+  readonly #runners: BatchRunners;
   readonly #forwardIds: ForwardIds;
   readonly #indexes: ReadIndexBatcher<ReadIndex>;
 
   constructor(runners: StatementRunners, ports: { readonly timers: Timers; readonly entropy: Entropy }) {
-    this.#runners = runners;
+    this.#runners = { ...runners, olderLeaderTerm: null };
     this.#forwardIds = new ForwardIds(ports.entropy);
     this.#indexes = new ReadIndexBatcher(ports.timers);
   }
@@ -87,20 +89,14 @@ export class StatementForwarder {
     return new ForwardedWrite(this.#forwardIds, this.#runners.client.host.node.commitIndex);
   }
 
-  /** Runs a write on this node's own behalf. `done` is final; after any other outcome the same write can be retried. */
+  /** Runs a batch of queued writes. `done` is final; after any other outcome the same write can be retried. */
   write(
-    call: ServiceCall,
+    call: StatementCall,
     write: ForwardedWrite,
-    authorization: string | null,
+    senders: readonly BatchSender[],
     signal: StopSignal,
   ): Promise<LeaderResult<Reply>> {
-    const caller: Caller = { isClosed: () => signal.aborted, remoteAddress: "this node", authorization };
-    const statements = new ForwardedStatements(this.#runners, call, caller, write);
-    const operation: LeaderOperation<Reply> = {
-      here: () => statements.here(),
-      // No timeout, or a long write would restart after each one. A lost connection or a leader change ends the call.
-      there: (leader) => statements.there(leader, Number.POSITIVE_INFINITY, signal),
-    };
+    const operation = new ForwardedBatch(this.#runners, call, write, senders, signal);
     return retryAtLeader(this.#runners.client.watch, operation, call.requestOptions.timeoutMs, signal);
   }
 

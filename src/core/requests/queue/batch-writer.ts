@@ -4,15 +4,15 @@ import type { Logger } from "../../ports/mod.ts";
 import { internalOptions, type Reply, type StatementCall } from "../../service/mod.ts";
 import { type BatchErrors, decodeErrors, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
-import type { LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
+import type { BatchSender, LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
 
 /** Queued writes that are sent as one request. */
-export interface Batch extends DatabaseChoice {
+export interface Batch extends Omit<DatabaseChoice, "tableRules"> {
   readonly body: Uint8Array<ArrayBuffer>;
   /** Whether each request is a transaction of its own. */
   readonly transaction: boolean;
-  /** Credentials of the clients, which the leader checks. */
-  readonly authorization: string | null;
+  /** The client of each write. */
+  readonly senders: readonly BatchSender[];
   /** Sequence number of the last write. */
   readonly sequenceNumber: bigint;
 }
@@ -48,7 +48,7 @@ export class BatchWriter {
     this.#log = log;
   }
 
-  /** Writes a batch in rounds, because a database's time limit may stop it partway. Each round runs at least one write. */
+  /** Writes a batch in rounds, because a database's time limit or an older leader may stop it partway. Each round runs at least one write. */
   async write(batch: Batch, signal: AbortSignal): Promise<BatchOutcome> {
     const faults = new Map<string, readonly number[]>();
     let left: readonly number[] | undefined;
@@ -69,7 +69,7 @@ export class BatchWriter {
     let loggedReason = "";
     let pauseMs = pauseMsMin;
     for (;;) {
-      const end = await this.#forwarder.write(call, write, batch.authorization, signal);
+      const end = await this.#forwarder.write(call, write, batch.senders, signal);
       if (end.type === "done" && end.value.type === "json" && end.value.failure === null) {
         this.#counters.queued_executions_ok++;
         const faults = decodeErrors(end.value.body);
@@ -114,8 +114,8 @@ const bodiesOf = ({ body }: Batch): readonly Uint8Array[] => splitBatch(body) ??
 function callOf(batch: Batch, positions: readonly number[] | undefined): StatementCall {
   const { transaction } = batch;
   // Replace the finished writes with empty bodies, so that the others keep their positions.
-  const kept =
-    positions && bodiesOf(batch).map((one, position) => (positions.includes(position) ? one : new Uint8Array(0)));
+  const left = new Set(positions);
+  const kept = positions && bodiesOf(batch).map((one, position) => (left.has(position) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
   const requestOptions = internalOptions("weak", { ...plainOptions, ...choiceOf(batch), transaction }, attemptsMsMax);
   return { endpoint: "execute", format: "batch", body, requestOptions };

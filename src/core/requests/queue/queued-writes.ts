@@ -329,12 +329,9 @@ export class QueuedWrites {
     let bytes = 0;
     const first = items[0]?.write;
     for (const { write } of items) {
-      // The leader checks one user's permissions for a whole batch.
-      const isSameUser =
-        write.caller.authorization === first?.caller.authorization &&
-        write.isConfined === first.isConfined &&
-        write.tableRules === first.tableRules;
-      if (count === this.#batchRequestsMax || !isSameUser || write.identity !== first.identity) break;
+      // These decide how the database is opened, which happens once for a batch.
+      if (write.isConfined !== first?.isConfined || write.identity !== first?.identity) break;
+      if (count === this.#batchRequestsMax) break;
       if (count > 0 && bytes + write.body.length > batchBytesMax) break;
       count++;
       bytes += this.#bytesOf(write);
@@ -348,11 +345,12 @@ export class QueuedWrites {
     if (statements === 0) return Promise.resolve({ type: "written", faults: new Map() });
     this.#metrics.http.queued_executions_num_stmts_tx += statements;
     this.#metrics.queue.objects_tx += statements;
+    const { tableRules: _ownRules, ...choice } = choiceOf(taken[0]?.write ?? {});
     const batch: Batch = {
       body: joinBatch(taken.map(({ write }) => write.body)),
-      ...choiceOf(taken[0]?.write ?? {}),
+      ...choice,
       transaction: this.#config.writeQueueTransaction,
-      authorization: taken[0]?.write.caller.authorization ?? null,
+      senders: taken.map(({ write }) => ({ authorization: write.caller.authorization, tableRules: write.tableRules })),
       sequenceNumber: taken.at(-1)?.sequenceNumber ?? 0n,
     };
     for (const { write } of taken) if (write.body.length >= freedBytesMin) freeBytes(write.body);

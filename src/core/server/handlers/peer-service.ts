@@ -7,6 +7,7 @@ import {
   logWord,
   nodeId,
   type TableRules,
+  type Unchecked,
   uncheckedTexts,
 } from "../../base/mod.ts";
 import { reported } from "../../base/streams/mod.ts";
@@ -34,6 +35,13 @@ import {
 } from "../../peers/wire/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
 import {
+  type BatchSender,
+  decodeQueued,
+  notAuthorized,
+  withRules,
+  withSenders,
+} from "../../requests/forwarding/mod.ts";
+import {
   type ChangeResult,
   type IdempotentWrites,
   type LocalOperations,
@@ -43,6 +51,7 @@ import {
   refusalReply,
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller } from "../../service/mod.ts";
+import { joinBatch } from "../../sql/request/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { ClusterWorkload } from "./cluster-workload.ts";
@@ -75,6 +84,7 @@ const needs: Needs = {
   once: forStatements,
   import: forStatements,
   restricted: forStatements,
+  queued: () => [],
   backup: () => ["backup"],
   dump: () => ["backup"],
   load: () => ["load"],
@@ -235,6 +245,7 @@ export class PeerService {
       "read-index": (call) => this.#readIndex(call),
       statements,
       restricted: statements,
+      queued: (call) => this.#queued(call),
       pipeline: statements,
       databases: statements,
       once: statements,
@@ -271,9 +282,7 @@ export class PeerService {
   }
 
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
-    // The caller retries this, on the next leader if this one is stopping.
-    if (decision === "unavailable") return Promise.resolve(failed({ type: "not-open" }));
-    if (isUnchecked(decision)) return Promise.resolve(failed({ type: "refused", message: uncheckedTexts[decision] }));
+    if (isUnchecked(decision)) return Promise.resolve(uncheckedReply(decision));
     if (!isAllowed(decision, name, call.args)) return Promise.resolve(failed({ type: "unauthorized" }));
     const isWrite = "requestOptions" in call.args || name === "load";
     if ((!needsNoStore.has(name) && !this.#options.host.isOpen) || (isWrite && this.#options.isRestoring()))
@@ -283,7 +292,10 @@ export class PeerService {
   }
 
   /** Checks the credentials of the caller: a client whose request was forwarded, or the other node itself. */
-  #judge<N extends CallName>(name: N, { args, authorization }: IncomingCall<N>): Decision | Promise<Decision> {
+  #judge<N extends CallName>(
+    name: N,
+    { args, authorization }: Pick<IncomingCall<N>, "args" | "authorization">,
+  ): Decision | Promise<Decision> {
     const { host, authorizer } = this.#options;
     if (isForMembers(name)) return provesMembership(authorization, host.clusterId) ? "allow" : "deny";
     const permissions = permissionsFor(name, args);
@@ -333,33 +345,71 @@ export class PeerService {
     call: IncomingCall<StatementsCallName>,
     tableRules: TableRules | undefined,
   ): Promise<OutgoingReply<"statements">> {
-    const { endpoint, format, requestOptions, write } = call.args;
+    const arrivedMs = this.#options.host.nowMs();
+    const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
+    return this.#run(call, body, withRules(this.#workOf(call, body, arrivedMs), tableRules), callerOf(call));
+  }
+
+  /** Checks each write of a batch as if it had been forwarded by itself. One that is denied fails, and the others run. */
+  async #queued(call: IncomingCall<"queued">): Promise<OutgoingReply<"statements">> {
+    const { args } = call;
+    const writes =
+      call.body && decodeQueued(call.body instanceof ReadableStream ? await bytesOf(call.body) : call.body);
+    if (writes === null || args.endpoint !== "execute")
+      return failed({ type: "refused", message: "expected queued writes and their senders" });
+    const decisions = new Map<string | null, Decision>();
+    const senders: (BatchSender | string)[] = [];
+    for (const [at, { authorization, hasTableRules }] of writes.senders.entries()) {
+      const decision = decisions.get(authorization) ?? (await this.#judge("statements", { args, authorization }));
+      if (isUnchecked(decision)) return uncheckedReply(decision);
+      decisions.set(authorization, decision);
+      // An empty write runs nothing, and may stand for one that an earlier round has applied.
+      const mayRun =
+        writes.bodies[at]?.length === 0 || isAllowed(decision, hasTableRules ? "restricted" : "statements", args);
+      senders.push(mayRun ? { authorization, tableRules: tableRulesOf(decision) } : notAuthorized("Execute").message);
+    }
+    const body = joinBatch(writes.bodies.map((one, at) => (typeof senders[at] === "string" ? new Uint8Array(0) : one)));
+    const { host, local } = this.#options;
+    const work = await withSenders(this.#workOf(call, body, host.nowMs()), senders, local);
+    const authorization = senders.find((sender) => typeof sender === "object")?.authorization ?? null;
+    return this.#run(call, body, work, { ...callerOf(call), authorization });
+  }
+
+  /** Counts a forwarded request, and returns the work for it. */
+  #workOf(call: IncomingCall<StatementsCallName>, body: Uint8Array<ArrayBuffer>, arrivedMs: number): NodeWork {
+    const { endpoint, format, requestOptions } = call.args;
     const { cluster } = this.#options.host.metrics;
     if (endpoint === "query") cluster.num_query_req++;
     else if (endpoint === "request") cluster.num_request_req++;
     else cluster.num_execute_req++;
     // The call's deadline may be much later than `timeoutMs`, as for a write that the other node makes for itself.
-    const startByMs = Math.max(this.#options.host.nowMs() + requestOptions.timeoutMs, call.deadlineMs - refusalMsMax);
+    const startByMs = Math.max(arrivedMs + requestOptions.timeoutMs, call.deadlineMs - refusalMsMax);
     const extend = (): void => {
       followerWait.dueMs = startByMs + extraTimeouts * requestOptions.timeoutMs;
       call.extend(followerWait.dueMs + refusalMsMax - this.#options.host.nowMs());
     };
     const followerWait = { dueMs: startByMs, extend };
-    const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
     // A forwarded read is for the leader, so "auto" must not become "none" here.
     const level = requestOptions.level === "auto" ? "weak" : requestOptions.level;
-    const options = tableRules === undefined ? requestOptions.options : { ...requestOptions.options, tableRules };
-    const work = {
+    return {
       endpoint,
       format,
       body,
-      requestOptions: { ...requestOptions, level, options },
+      requestOptions: { ...requestOptions, level },
       isForwarded: true,
       startByMs,
       followerWait: call.args.isExtensible ? followerWait : undefined,
     } as NodeWork;
+  }
+
+  async #run(
+    call: IncomingCall<StatementsCallName>,
+    body: Uint8Array<ArrayBuffer>,
+    work: NodeWork,
+    caller: Caller,
+  ): Promise<OutgoingReply<"statements">> {
+    const { endpoint, requestOptions, write } = call.args;
     const { local, idempotentWrites, databases } = this.#options;
-    const caller = callerOf(call);
     const isCommand = endpoint === "catalog";
     const refusal = isCommand ? await databases.refusalOfForwarded(body) : null;
     const run = () =>
@@ -495,6 +545,9 @@ const needsNoStore: ReadonlySet<CallName> = new Set<CallName>(["node-meta", "abi
 type Failed = { readonly type: "failed"; readonly error: CallError };
 
 const failed = (error: CallError): Failed => ({ type: "failed", error });
+/** The caller retries `not-open`, on the next leader if this one is stopping. */
+const uncheckedReply = (reason: Unchecked): Failed =>
+  failed(reason === "unavailable" ? { type: "not-open" } : { type: "refused", message: uncheckedTexts[reason] });
 const encoder = new TextEncoder();
 const answered = <V>(value: V): { type: "answered"; value: V; body: null } => ({ type: "answered", value, body: null });
 

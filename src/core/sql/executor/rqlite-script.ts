@@ -22,6 +22,7 @@ import {
   type JsonReply,
   mayLeaveRows,
   namingLimit,
+  type PartOptions,
   plainFailure,
   type RunLimit,
   type StatementEndpoint,
@@ -30,7 +31,7 @@ import {
   type StopReason,
   type TransactionScope,
 } from "../results/mod.ts";
-import type { SqlStatement } from "../sqlite/mod.ts";
+import { noCounters, type SqlStatement } from "../sqlite/mod.ts";
 import { endsAt, isBlankFrom, readTransactionVerb } from "../words/mod.ts";
 import { Halt, noMemoryForEntries } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
@@ -138,12 +139,34 @@ export class RqliteScript {
         faults.set(notBegun, [...parts.keys()].slice(place));
         break;
       }
-      yield* this.#request(part.statements, part.fault);
+      const own = this.#options.parts?.[place];
+      yield* own === undefined ? this.#request(part.statements, part.fault) : this.#asSender(part, own);
       const fault = response.firstError;
       if (fault !== null && faults.get(fault)?.push(place) === undefined) faults.set(fault, [place]);
       if (!isGrouped) connection.resetState();
     }
     return { type: "json", body: encodeErrors(faults), failure: null };
+  }
+
+  /** Runs a queued write with the rights of its own sender. */
+  *#asSender({ statements, fault }: BatchPart, own: PartOptions): Steps<void> {
+    const { connection } = this.#context;
+    this.#scope.earlierForeignKeys = own.earlierForeignKeys ?? null;
+    connection.setTableRules(own.tableRules);
+    // The counters that other users have left would tell a limited token about their writes.
+    const before = own.tableRules === undefined ? null : connection.counters();
+    if (before !== null) connection.restoreCounters(noCounters);
+    let halt: Halt | null = null;
+    try {
+      yield* this.#request(statements, own.refusal ?? fault);
+    } catch (thrown) {
+      // After any other exception, SQLite has crashed and can't be called.
+      if (!(thrown instanceof Halt)) throw thrown;
+      halt = thrown;
+    }
+    connection.setTableRules(undefined);
+    if (before !== null) connection.restoreCounters(before);
+    if (halt !== null) throw halt;
   }
 
   /** Writes a response entry for each SQL string. If `refusal` is set, nothing runs and the request fails with that error. */

@@ -50,6 +50,7 @@ export {
   isHrana,
   lastingPragmas,
   liftedTimeoutMs,
+  type PartOptions,
   plainOptions,
   type Receipt,
   type StatementEndpoint,

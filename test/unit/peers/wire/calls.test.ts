@@ -81,6 +81,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     },
     write: null,
   },
+  queued: { endpoint: "execute", format: "batch", requestOptions, write: null },
   restricted: { endpoint: "execute", format: "batch", requestOptions, write: null },
   once: {
     endpoint: "request",
@@ -166,6 +167,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
     { type: "text", status: 409, code: "CONFLICT", message: "no", served: false },
   ],
   import: [{ type: "json", served: true, statements: 1, isReplayed: true }],
+  queued: [{ type: "json", served: true, statements: 1 }],
   restricted: [{ type: "json", served: true, statements: 1 }],
   once: [
     // These codes aren't sent, and are recovered from the message.
@@ -227,7 +229,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(32);
+  expect(names.length).toBe(33);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

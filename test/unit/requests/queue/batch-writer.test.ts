@@ -37,7 +37,7 @@ async function write(...ends: readonly LeaderResult<Reply>[]) {
   const watch = { change: async () => (tokens.length === ends.length ? stop.abort() : undefined) };
   const writer = new BatchWriter(forwarder, watch, metrics.http, { log: (_module, line) => log.push(line) });
   const end = await writer.write(
-    { body: joinBatch(["a", "b", "c"].map(bytesOf)), transaction: false, authorization: null, sequenceNumber: 7n },
+    { body: joinBatch(["a", "b", "c"].map(bytesOf)), transaction: false, senders: [], sequenceNumber: 7n },
     stop.signal,
   );
   return { end, tokens: tokens.map(Number), bodies, log, http: metrics.http };

@@ -29,7 +29,7 @@ class Simulation extends Loopback {
     this.queue.open({
       write: (batch, signal) => {
         this.batches.push(bodiesOf(batch));
-        this.users.push(batch.authorization);
+        this.users.push(...batch.senders.map(({ authorization }) => authorization));
         return new Promise((resolve) => {
           this.#ends.set(batch.database, resolve);
           signal.addEventListener("abort", () => resolve({ type: "lost", reason: "the node is stopping" }));
@@ -117,15 +117,13 @@ describe("flushing the write queue", () => {
   });
 });
 
-test("the write queue never batches the requests of different users together", async () => {
+test("the write queue batches the requests of different users, each with its own credentials", async () => {
   const harness = new Simulation();
   for (const [name, authorization] of Object.entries({ a: "Basic a", b: "Basic a", c: null, d: "Basic a" }))
     harness.add(name, { authorization });
   await harness.run(60);
-  await harness.written();
-  await harness.written();
-  expect(harness.batches).toEqual([["a", "b"], ["c"], ["d"]]);
-  expect(harness.users).toEqual(["Basic a", null, "Basic a"]);
+  expect(harness.batches).toEqual([["a", "b", "c", "d"]]);
+  expect(harness.users).toEqual(["Basic a", "Basic a", null, "Basic a"]);
 });
 
 describe("a queued write with `wait`", () => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { parseTableRules } from "../../../../src/core/base/mod.ts";
 import { joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { mayBeShortWrite } from "../../../../src/core/storage/work/mod.ts";
 import { GroupEngine, resultText, sqlite } from "./group-fixture.ts";
@@ -135,8 +136,8 @@ describe("malformed requests and timeouts in a group commit", () => {
 
   test("the time of a request that rolls its group back does not count against the db_timeout of others", async () => {
     const engine = await freshEngine();
-    const options = { dbTimeoutMs: 0.2 };
-    const slow = { sql: [`INSERT INTO u ${endless} SELECT max(i) FROM c`], options: { dbTimeoutMs: 4 } };
+    const options = { dbTimeoutMs: 0.15 };
+    const slow = { sql: [`INSERT INTO u ${endless} SELECT max(i) FROM c`], options: { dbTimeoutMs: 2 } };
     expect(engine.run({ sql: [insert(1)], options }, slow, { sql: [insert(3)], options })).toEqual([
       inserted(1),
       '{"results":[{"error":"execute timeout"}]}',
@@ -153,6 +154,23 @@ describe("malformed requests and timeouts in a group commit", () => {
     expect(answer).toContain("execute timeout");
     expect(count).toBeGreaterThan(0.95 * alone);
     expect(ids(engine).split(",")).toHaveLength(count);
+  });
+
+  test("each write of a batch has its own table rules, and a limited one neither sees nor changes the counters", async () => {
+    const engine = await freshEngine();
+    const rules = parseTableRules({ t: ["insert"] });
+    if (!rules.ok) throw new Error(rules.error);
+    const limited = { tableRules: rules.value };
+    const next = "INSERT INTO t(id) VALUES(last_insert_rowid() + 1)";
+    const sqls = ["INSERT INTO u(rowid) VALUES(50)", next, "DELETE FROM t", insert(7), next];
+    const request = engine.request({ sql: [], options: { parts: [{}, limited, limited, { refusal: "denied" }, {}] } });
+    const body = joinBatch(sqls.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
+    const [errors = ""] = engine.runRequests([{ ...request, format: "batch", body }]).map(resultText);
+    expect(JSON.parse(errors)).toEqual([
+      [expect.stringContaining("not authorized"), [2]],
+      ["denied", [3]],
+    ]);
+    expect(ids(engine)).toBe("1,51");
   });
 
   test("a db_timeout that expires during a statement does not affect the other requests of the group commit", async () => {

@@ -35,6 +35,14 @@ test("a write aborted by its database's timeout is rolled back, and the rest of 
   expect(["good", "slow"].map((name) => engine.values(name, "SELECT count(*) FROM t"))).toEqual([[[2]], [[0]]]);
 });
 
+test("a write whose attempt in a group is aborted runs alone until its db_timeout, instead of being postponed", async () => {
+  const engine = await start();
+  const limited = { sql: [stuck], options: { database: "good", dbTimeoutMs: 50 } };
+  const answers = engine.run(limited, ask("slow", "INSERT INTO t VALUES(1)"));
+  expect(answers).toEqual([expect.stringContaining("execute timeout"), written]);
+  expect(engine.spares).toEqual([]);
+});
+
 test("a database that exceeds its timeout in a group commit is charged for that time, and its other requests are postponed", async () => {
   const engine = await start();
   const long = `INSERT INTO t VALUES(1) -- ${"x".repeat(70_000)}`;

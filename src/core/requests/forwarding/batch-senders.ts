@@ -1,0 +1,87 @@
+/** The clients whose queued writes share a batch. Each write runs with the rights of its own sender. */
+import { isJsonObject, type TableRules } from "../../base/mod.ts";
+import { ownCaller } from "../../service/mod.ts";
+import { joinBatch, splitBatch } from "../../sql/request/mod.ts";
+import type { PartOptions } from "../../sql/results/mod.ts";
+import type { LocalOperations, NodeWork } from "../local/mod.ts";
+
+type Bytes = Uint8Array<ArrayBuffer>;
+
+export interface BatchSender {
+  readonly authorization: string | null;
+  readonly tableRules?: TableRules | undefined;
+}
+
+/** What a follower tells the leader about a sender. The leader derives the rules from the credentials. */
+interface ForwardedSender {
+  readonly authorization: string | null;
+  readonly hasTableRules: boolean;
+}
+
+interface ForwardedWrites {
+  readonly bodies: readonly Uint8Array[];
+  /** One for each body. */
+  readonly senders: readonly ForwardedSender[];
+}
+
+export const isSameSender = (one: BatchSender, other: BatchSender | undefined): boolean =>
+  one.authorization === other?.authorization && one.tableRules === other.tableRules;
+
+/** Returns the body of the call `queued`: a batch whose first part lists the senders of the others. A repeated sender is null. */
+export function encodeQueued(bodies: readonly Uint8Array[], senders: readonly BatchSender[]): Bytes {
+  const listed = senders.map((sender, at): ForwardedSender | null =>
+    isSameSender(sender, senders[at - 1])
+      ? null
+      : { authorization: sender.authorization, hasTableRules: sender.tableRules !== undefined },
+  );
+  return joinBatch([new TextEncoder().encode(JSON.stringify(listed)), ...bodies]);
+}
+
+/** Reverses `encodeQueued`. Returns null if the body is malformed. */
+export function decodeQueued(body: Uint8Array): ForwardedWrites | null {
+  const [head, ...bodies] = splitBatch(body) ?? [];
+  let listed: unknown;
+  try {
+    listed = JSON.parse(new TextDecoder().decode(head));
+  } catch {
+    return null;
+  }
+  if (!Array.isArray(listed) || listed.length !== bodies.length) return null;
+  const senders: ForwardedSender[] = [];
+  for (const entry of listed) {
+    const sender: unknown = entry ?? senders.at(-1);
+    if (!isJsonObject(sender)) return null;
+    const { authorization, hasTableRules } = sender;
+    if ((authorization !== null && typeof authorization !== "string") || typeof hasTableRules !== "boolean")
+      return null;
+    senders.push({ authorization, hasTableRules });
+  }
+  return { bodies, senders };
+}
+
+/** Puts a request, or all writes of a batch, under these rules. */
+export function withRules<Work extends NodeWork>(work: Work, tableRules: TableRules | undefined): Work {
+  const { requestOptions } = work;
+  if (tableRules === undefined) return work;
+  return { ...work, requestOptions: { ...requestOptions, options: { ...requestOptions.options, tableRules } } };
+}
+
+/** On the leader, adds the options that depend on the sender of each write. A string in place of a sender refuses the write with that error. */
+export async function withSenders<Work extends NodeWork>(
+  work: Work,
+  senders: readonly (BatchSender | string)[],
+  { standalonePragmas }: Pick<LocalOperations, "standalonePragmas">,
+): Promise<Work> {
+  const [first] = senders;
+  if (typeof first === "object" && senders.every((sender) => typeof sender === "object" && isSameSender(sender, first)))
+    return withRules(work, first.tableRules);
+  const optionsOf = async (sender: BatchSender | string): Promise<PartOptions> => {
+    if (typeof sender === "string") return { refusal: sender };
+    const { authorization, tableRules } = sender;
+    if (tableRules !== undefined) return { tableRules };
+    const followed = await standalonePragmas.follow(work, { ...ownCaller, authorization });
+    return { earlierForeignKeys: followed.requestOptions.options.earlierForeignKeys };
+  };
+  const options = { ...work.requestOptions.options, parts: await Promise.all(senders.map(optionsOf)) };
+  return { ...work, requestOptions: { ...work.requestOptions, options } };
+}

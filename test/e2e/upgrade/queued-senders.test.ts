@@ -1,0 +1,70 @@
+/** A leader of 0.6.0 checks one client's credentials for a whole batch, and later ones those of each write. */
+import { expect, test } from "vitest";
+import { idleCluster } from "../../support/cluster-fixture.ts";
+import type { MemberProcess } from "../../support/cluster-process.ts";
+import { releaseCheckout } from "../../support/release-checkout.ts";
+import { admin, callWith, createToken, keyedFlags } from "../cluster/keyed-calls.ts";
+
+const checkoutFor = releaseCheckout("0.6.0");
+const batchSize = 6;
+const user = (name: string): string => `Basic ${btoa(`${name}:pw`)}`;
+
+async function asAdmin(node: MemberProcess, path: string, ...sqls: readonly string[]) {
+  return JSON.parse(await (await callWith(admin, node, `POST ${path}`, sqls)).text());
+}
+
+/** Queues a full batch, in which the senders take turns to insert their positions. Returns the rows and the number of log entries. */
+async function queue(node: MemberProcess, senders: readonly string[], db = "", beforeLast?: () => Promise<unknown>) {
+  const clear = async (): Promise<number> =>
+    (await asAdmin(node, `/db/execute?raft_index${db}`, "DROP TABLE IF EXISTS t", "CREATE TABLE t(n)")).raft_index;
+  const before = await clear();
+  for (let at = 0; at < batchSize; at++) {
+    const isLast = at === batchSize - 1;
+    if (isLast) await beforeLast?.();
+    const response = await fetch(`${node.url}/db/execute?queue${isLast ? "&wait" : ""}${db}`, {
+      method: "POST",
+      headers: { authorization: senders[at % senders.length] ?? "" },
+      body: JSON.stringify([`INSERT INTO t VALUES(${at})`]),
+    });
+    expect(await response.text()).toContain("sequence_number");
+  }
+  const { results } = await asAdmin(node, `/db/query?level=weak${db}`, "SELECT group_concat(n, '') FROM t");
+  return { rows: results[0].values[0][0], entries: (await clear()) - before - 1 };
+}
+
+test.for(["this release", "0.6.0"])(
+  "queued writes of many clients share a log entry and keep their own rights under a leader of %s",
+  async (release, context) => {
+    const flags = [`-write-queue-batch-size=${batchSize}`, "-write-queue-timeout=0"];
+    const isOld = release === "0.6.0";
+    const cluster = await idleCluster([isOld ? "node" : "bun", "node"], flags);
+    const leader = cluster.node(1);
+    const follower = cluster.node(2);
+    const knowing = (...names: readonly string[]): string[] =>
+      keyedFlags(...names.map((username) => ({ username, password: "pw", perms: ["execute"] })));
+    if (isOld) leader.checkout = await checkoutFor(context);
+    await leader.start(knowing("ada", "bob"));
+    await follower.start([...knowing("ada", "bob", "eve"), "-join", leader.raftAddress, "-raft-non-voter"]);
+    const token = async (name: string, terms: object): Promise<string> =>
+      `Bearer ${await createToken(follower, name, { perms: ["execute"], ...terms })}`;
+    const tables = { t: ["insert"] };
+    const devices = [await token("one", { tables }), await token("two", { tables })];
+    await callWith(admin, follower, "POST /databases/acme");
+    const bound = [await token("three", { db: "acme" }), await token("four", { db: "acme" })];
+    const stranger = await token("five", { tables: { other: ["insert"] } });
+    const whole = { rows: "012345", entries: 1 };
+
+    for (const node of isOld ? [follower] : [follower, leader]) {
+      expect(await queue(node, [stranger, ...devices, user("ada")])).toMatchObject({
+        rows: "1235",
+        ...(!isOld && { entries: 1 }),
+      });
+      expect(await queue(node, devices)).toEqual(whole);
+      expect(await queue(node, [user("ada"), user("bob"), `Bearer ${admin}`])).toEqual(whole);
+      expect(await queue(node, bound, "&db=acme")).toEqual(whole);
+    }
+    expect(await queue(follower, ["eve", "ada", "bob"].map(user))).toMatchObject({ rows: "1245" });
+    const withdraw = () => callWith(admin, leader, "DELETE /tokens/three");
+    expect(await queue(follower, bound, "&db=acme", withdraw)).toMatchObject({ rows: "135" });
+  },
+);
