@@ -153,9 +153,16 @@ test("generated SQL gets the answers of plain SQLite, and reaches the rare paths
   const { failures, reached } = await compareSeeds({ first: 4, count: 18, checksDeterminism: false });
   expect(failures).toEqual([]);
   const rare = ["main thread writes to the log", "overtaken transaction committed", "overtaken transaction conflicted"];
-  const events = ["restart", "new leader", "load", "cancellation", "next day", "bulk inserts"].map(
-    (name) => `path: ${name}`,
-  );
+  const events = [
+    "restart",
+    "new leader",
+    "load",
+    "cancellation",
+    "next day",
+    "bulk inserts",
+    "writes among timeouts",
+    "queue with tokens",
+  ].map((name) => `path: ${name}`);
   expect([...rare, ...events].filter((name) => !reached.has(name))).toEqual([]);
 });
 

@@ -54,7 +54,8 @@ async function copy(world: World, { database }: Step, rng: Rng): Promise<void> {
 }
 
 /** It outlasts every time limit of a slow thread, but would end if a subscriber were told to replay it. */
-const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000000) SELECT max(i) FROM n";
+export const endless =
+  "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000000) SELECT max(i) FROM n";
 
 /** Runs statements in a transaction whose last one never ends. Its client leaves, or its time limit passes. */
 async function cancel({ sim, cluster }: World, { database, sqls }: Step, rng: Rng): Promise<void> {

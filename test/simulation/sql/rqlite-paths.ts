@@ -3,8 +3,9 @@ import type { Rng } from "../../support/rng.ts";
 import { type Answer, type Expected, failedWith, hasFailed, sqlsOf } from "./answer.ts";
 import { textOf } from "./cluster.ts";
 import { goesOnAfterErrors } from "./differences.ts";
+import { endless } from "./events.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
-import { mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
+import { type Feature, mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
 
 export interface RqliteResult {
@@ -71,10 +72,17 @@ function request(route: "/db/execute" | "/db/request", isAtomic: boolean): Path[
   };
 }
 
-export async function query(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
+export async function query(world: World, { database, sqls, seed }: Step, rng: Rng): Promise<void> {
   using plain = world.plain(database, "rqlite");
   const level = rng.pick(["weak", "weak", "linearizable", "linearizable", "strong"]);
-  const url = urlOf("/db/query", database, "exact", `level=${level}`, rng.chance(0.1) && "transaction");
+  const url = urlOf(
+    "/db/query",
+    database,
+    "exact",
+    `level=${level}`,
+    rng.chance(0.1) && "transaction",
+    seed % 3 === 0 && "db_timeout=30s",
+  );
   world.compare(await post(world, rng, url, spelled(sqls, rng)), plain.runAll(sqls));
 }
 
@@ -139,23 +147,84 @@ function runWithRules(plain: PlainConnection, sql: string): Expected {
   return isRefused && !hasFailed(plain.describe(sql)) ? { sql, error: refused } : plain.run(sql);
 }
 
+const withPlainRefusal = (answer: Answer): Answer =>
+  /^not authorized: .* t3$/.test(answer.error ?? "") ? { error: refused } : answer;
+
+/** Returns the header for a token, which is created on first use. Only `app` has table rules. */
+async function headersOf(world: World, rng: Rng, name: string): Promise<Record<string, string>> {
+  const body = { perms: ["query", "execute"], ...(name === "app" && { tables: tableRules }) };
+  if (!world.tokens.has(name))
+    world.tokens.set(name, `${/qlt_\w+/.exec(`${await world.cluster.fetch(rng, `/tokens/${name}`, { body })}`)}`);
+  return { authorization: `Bearer ${world.tokens.get(name)}` };
+}
+
 async function withToken(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
-  const body = { perms: ["query", "execute"], tables: tableRules };
-  world.token ??= `${/qlt_\w+/.exec(`${await world.cluster.fetch(rng, "/tokens/app", { body })}`)}`;
+  const headers = await headersOf(world, rng, "app");
   using plain = world.plain(database, "rqlite");
-  const headers = { authorization: `Bearer ${world.token}` };
   const answers = await post(world, rng, urlOf("/db/request", database, "exact"), sqls, headers);
   world.compare(
-    answers.map((answer) => (/^not authorized: .* t3$/.test(answer.error ?? "") ? { error: refused } : answer)),
+    answers.map(withPlainRefusal),
     sqls.map((sql) => runWithRules(plain, sql)),
   );
 }
 
-/** Sends one short write after another, which a lone node moves to its main thread. */
-async function shortWrites(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
+/** Queues all writes at once with different tokens, of which one is withdrawn meanwhile. The sequence numbers tell their order. */
+async function queueWithTokens(world: World, { database, sqls, seed }: Step, rng: Rng): Promise<void> {
+  const { cluster } = world;
+  const node = rng.pick(cluster.nodes);
+  const withdrawn = `device-${database}-${seed}`;
+  const writes = [];
+  for (const sql of sqls) {
+    const name = rng.pick(["app", "app", "device", withdrawn]);
+    writes.push({ sql, name, headers: await headersOf(world, rng, name) });
+  }
+  const sent = writes.map(async ({ sql, name, headers }) => {
+    const text = textOf(
+      await cluster.send(node, urlOf("/db/execute", database, "queue", "wait"), { body: [sql], headers }),
+    );
+    return { sql, name, text, number: /"sequence_number":(\d+)/.exec(text)?.[1] ?? "" };
+  });
+  if (world.tokens.delete(withdrawn)) await cluster.fetch(rng, `/tokens/${withdrawn}`, { method: "DELETE" });
+  const replies = (await Promise.all(sent)).sort((one, other) => one.number.localeCompare(other.number));
   using plain = world.plain(database, "rqlite");
-  for (const sql of sqls)
-    world.compare(await post(world, rng, urlOf("/db/execute", database, "exact"), [sql]), [plain.run(sql)]);
+  for (const { sql, name, text, number } of replies) {
+    if (name === withdrawn && /^unauthorized|remote Execute not authorized/.test(text)) continue;
+    const answer = number === "" ? failedWith(text) : withPlainRefusal(answerOf(JSON.parse(text)));
+    world.compareOutcome(answer, [name === "app" ? runWithRules(plain, sql) : plain.run(sql)]);
+  }
+}
+
+/** Writes with a `db_timeout` among requests that exceed theirs. If its own last statement never ends, the earlier ones must stay. */
+async function amongTimeouts(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
+  const runaway = `CREATE TABLE endless AS ${endless}`;
+  const send = async (body: readonly string[], timeoutMs: number): Promise<Answer[]> => {
+    const answers = await post(world, rng, urlOf("/db/execute", database, "exact", `db_timeout=${timeoutMs}ms`), body);
+    return answers.map((answer) =>
+      /^execute timeout|^context deadline/.test(answer.error ?? "") ? { error: "timeout" } : answer,
+    );
+  };
+  const timedOut = { sql: runaway, error: "timeout" };
+  const rival = async () => world.compare(await send([runaway], rng.within(1, 100)), [timedOut]);
+  using plain = world.plain(database, "rqlite");
+  const expected = [...plain.runAll(sqls), ...(rng.chance(0.3) ? [timedOut] : [])];
+  const own = async () => world.compare(await send(sqlsOf(expected), 400), expected);
+  await world.cluster.withSlowThreads(0.5, () => Promise.all([rival(), rival(), own(), rival()]));
+}
+
+/** Lets a quarter of a path's steps take another way, if the seed has the feature. */
+function sometimes(name: string, feature: Feature, other: Path["run"], usual: Path["run"]): Path["run"] {
+  return (world, step, rng) => {
+    if (!world.has(feature) || step.seed % 4 !== 0) return usual(world, step, rng);
+    world.sim.coverage.hit(`path: ${name}`);
+    return other(world, step, rng);
+  };
+}
+
+/** Sends one short write after another, which a lone node moves to its main thread. */
+async function shortWrites(world: World, { database, sqls, seed }: Step, rng: Rng): Promise<void> {
+  using plain = world.plain(database, "rqlite");
+  const url = urlOf("/db/execute", database, "exact", seed % 3 === 0 && "db_timeout=30s");
+  for (const sql of sqls) world.compare(await post(world, rng, url, [sql]), [plain.run(sql)]);
 }
 
 export const rqlitePaths: Record<string, Path> = {
@@ -167,12 +236,16 @@ export const rqlitePaths: Record<string, Path> = {
   queue: { weight: 4, rival: "own", draw: withTransactions, run: queue },
   script: { weight: 4, rival: "failing", draw: mixed, run: script },
   "interactive transaction": { weight: 5, draw: withSavepoints, run: interactive },
-  "short writes": { weight: 4, draw: (statements, rng) => several(rng, 6, () => statements.write()), run: shortWrites },
+  "short writes": {
+    weight: 4,
+    draw: (statements, rng) => several(rng, 6, () => statements.write()),
+    run: sometimes("writes among timeouts", "cancellation", amongTimeouts, shortWrites),
+  },
   "token with table rules": {
     weight: 10,
     needs: "table rules",
     rival: "failing",
     draw: (statements, rng) => several(rng, 4, () => (rng.chance(0.5) ? statements.write() : statements.query())),
-    run: withToken,
+    run: sometimes("queue with tokens", "table rules", queueWithTokens, withToken),
   },
 };

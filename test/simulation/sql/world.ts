@@ -32,8 +32,8 @@ export class World {
   readonly replaced = new Set<string>();
   /** What the live queries' client has received. */
   readonly watchers = new Map<string, Uint8Array[]>();
-  /** The secret of the token with table rules. */
-  token: string | null = null;
+  /** The secrets of tokens, by name. */
+  readonly tokens = new Map<string, string>();
   /** Number of statements whose outcomes were compared. */
   statementCount = 0;
 
