@@ -1,5 +1,5 @@
 /** The clients whose queued writes share a batch. Each write runs with the rights of its own sender. */
-import { isJsonObject, type TableRules } from "../../base/mod.ts";
+import { isJsonObject, parseJson, type TableRules } from "../../base/mod.ts";
 import { ownCaller } from "../../service/mod.ts";
 import { joinBatch, splitBatch } from "../../sql/request/mod.ts";
 import type { PartOptions } from "../../sql/results/mod.ts";
@@ -40,12 +40,8 @@ export function encodeQueued(bodies: readonly Uint8Array[], senders: readonly Ba
 /** Reverses `encodeQueued`. Returns null if the body is malformed. */
 export function decodeQueued(body: Uint8Array): ForwardedWrites | null {
   const [head, ...bodies] = splitBatch(body) ?? [];
-  let listed: unknown;
-  try {
-    listed = JSON.parse(new TextDecoder().decode(head));
-  } catch {
-    return null;
-  }
+  const parsed = parseJson(new TextDecoder().decode(head));
+  const listed = parsed.ok ? parsed.value : null;
   if (!Array.isArray(listed) || listed.length !== bodies.length) return null;
   const senders: ForwardedSender[] = [];
   for (const entry of listed) {
