@@ -337,6 +337,8 @@ export interface SqlConnection {
   /** Whether the schema that the connection has read has this table. Much cheaper than a statement that fails. */
   hasTable(name: string): boolean;
   hasColumn(table: string, column: string): boolean;
+  /** Identifies this connection and the definitions in its schema, for caching what depends on them. */
+  readonly schemaKey: string;
   /**
    * Drops the page cache, because the store has changed. Only for writers, outside of transactions. The parsed schema
    * is kept unless its version has changed. Returns false if a running statement still needs the old pages.

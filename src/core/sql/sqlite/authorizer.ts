@@ -186,6 +186,7 @@ const everyPrefix = [""];
 
 const integrityChecks = new Set(["integrity_check", "quick_check", "pragma_integrity_check", "pragma_quick_check"]);
 const lowerCaseP = 0x70;
+const lowerCaseT = 0x74;
 
 /** Returns whether an authorizer call announces an integrity check, as a PRAGMA or as a table. `name` is a pointer. */
 function isIntegrityCheck(heap: Heap, action: number, name: number): boolean {
@@ -247,4 +248,4 @@ function actionRefusal(
 
 /** Creating any object in `temp` inserts a row into temp's schema table. */
 const insertsIntoTemp = (heap: Heap, action: number, database: number): boolean =>
-  action === Action.insert && heap.stringOrNull(database) === "temp";
+  action === Action.insert && heap.bytes[database] === lowerCaseT && heap.stringOrNull(database) === "temp";

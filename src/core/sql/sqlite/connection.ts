@@ -74,6 +74,7 @@ const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${indexByt
 const changesOffset = 104;
 const totalChangesOffset = 112;
 
+const decoder = new TextDecoder();
 const noText = new Uint8Array(0);
 const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
 const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupted" };
@@ -82,6 +83,9 @@ type Prepared = PreparedText & { readonly statement: Statement | null };
 
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
 export class Connection implements NativeConnection {
+  static #openedCount = 0;
+  /** Unlike `number`, this is never reused. */
+  readonly #serial = Connection.#openedCount++;
   readonly heap: Heap;
   readonly memory: SharedMemory | null;
   readonly settings: Settings;
@@ -438,6 +442,10 @@ export class Connection implements NativeConnection {
     return this.uninterrupted(() => this.schema.has(table, column));
   }
 
+  get schemaKey(): string {
+    return `${this.#serial} ${this.schema.definitionGeneration}`;
+  }
+
   get attached(): ReadonlyMap<string, string> {
     return this.#attachments.names;
   }
@@ -653,9 +661,9 @@ export class Connection implements NativeConnection {
     if (typeof refusal === "string") return failed({ code: ResultCode.error, message: refusal });
     // A PRAGMA may take effect while it is prepared, so a cached one would do nothing.
     const kept = cacheable && (kind === "change" || kind === "with" || kind === "transaction" || kind === "other");
+    const flags = this.#prepareFlags(kept);
     let previousError = "";
     for (let place = this.#window.place(sql, from); place !== 0; place = this.#window.grow(sql, from)) {
-      const flags = kept ? preparePersistent : 0;
       this.authorizer.begin();
       const compile = (): number =>
         heap.enter(this, () =>
@@ -687,7 +695,7 @@ export class Connection implements NativeConnection {
         const answer = this.#trust(() => this.#prepare(query, 0, false));
         return answer.ok ? done({ statement: answer.value.statement, tail: from + length }) : answer;
       }
-      if (this.authorizer.searchesRows) this.schemaFilter.noteJoins(heap.string(heap.exports.sqlite3_sql(pointer)));
+      if (this.authorizer.searchesRows) this.schemaFilter.noteJoins(decoder.decode(sql.subarray(from, from + length)));
       const listsTables = this.schemaFilter.isRead;
       const found = listsTables ? this.#filtered(pointer, compile) : { pointer, filteredSchema: null };
       if (found === null) return failed(this.isAborted ? interrupted : { code: ResultCode.auth, message: notShort });
@@ -695,13 +703,16 @@ export class Connection implements NativeConnection {
       this.#statements.push(found.pointer);
       // The guard must see each change of the schema.
       const changesSchema = kind === "other" && heap.exports.sqlite3_stmt_readonly(found.pointer) === 0;
+      // With `...found` in front, V8 would add each further property on its slow path.
       const statement = new Statement(this, {
-        ...found,
+        pointer: found.pointer,
+        filteredSchema: found.filteredSchema,
         kind,
         text: kept && !changesSchema && !listsTables && !this.authorizer.checksIntegrity ? sql.slice(from) : noText,
         length,
         outsideTransaction:
           kind === "transaction" || kind === "vacuum" || kind === "attach" || this.authorizer.setsPragma,
+        searchesRows: this.authorizer.searchesRows,
         callsChanges: this.authorizer.callsChanges,
         mayAnalyze: !this.authorizer.trusted && (kind === "pragma" || (changesSchema && isAnalyze(sql, from))),
         rebuildsTable: this.authorizer.rebuildsTable,
@@ -709,11 +720,15 @@ export class Connection implements NativeConnection {
         changesSchema,
         schemaGeneration: this.schema.generation,
       });
-      if (this.authorizer.searchesRows && this.#role !== "reader") this.rowIds.queries.add(statement);
       if (this.authorizer.checksIntegrity) refreshSearchIndexes(this);
       return done({ statement, tail: from + length });
     }
     return failed(noMemory);
+  }
+
+  /** A persistent statement leaves SQLite's fast lookaside memory to others, which makes a short INSERT that runs once 20 % slower. */
+  #prepareFlags(mayBeKept: boolean): number {
+    return mayBeKept && (this.authorizer.trusted || !this.#cache.wouldRefuse) ? preparePersistent : 0;
   }
 
   /** Compiles a statement that reads a schema table again, if that has tables to hide. Returns null if this connection can't. */
@@ -779,7 +794,8 @@ export class Connection implements NativeConnection {
   #finalize(statement: Statement): void {
     const place = this.#statements.lastIndexOf(statement.pointer);
     if (place < 0) return;
-    this.#statements.splice(place, 1);
+    const last = this.#statements.pop();
+    if (last !== undefined && last !== statement.pointer) this.#statements[place] = last;
     this.heap.exports.sqlite3_finalize(statement.pointer);
     this.heap.rethrow();
   }

@@ -115,8 +115,6 @@ function isRowOfVirtual(change: string, { virtualWrite }: StatementPlan, isRepla
 export class ReservedRowIds implements RowIds {
   source: RowIds["source"] = "sqlite";
   insert: Insert | null = null;
-  /** The statements that select, update or delete, also in a trigger. No others can depend on the order of rows. */
-  readonly queries = new WeakSet<Statement>();
   readonly #connection: Owner;
   readonly #schema: ParsedSchema;
   /** Describes the tables as of `#tablesVersion`. Null stands for one whose IDs can't be reserved. */
@@ -155,7 +153,7 @@ export class ReservedRowIds implements RowIds {
     this.#hasWritten ||= !statement.readonly;
     const isParallel = this.#isParallel(tape);
     const isNeeded =
-      statement.explain === 0 && (this.queries.has(statement) || (isParallel && statement.countsChanges));
+      statement.explain === 0 && (statement.info.searchesRows || (isParallel && statement.countsChanges));
     if (isParallel || this.#connection.shared.sequences.isInUse) {
       for (const earlier of this.#postponed.splice(0)) this.#explain(earlier, earlier.text);
       this.#plan = isNeeded ? this.#explain(statement, sql) : null;
@@ -175,7 +173,7 @@ export class ReservedRowIds implements RowIds {
     const known = attached.size > 0 ? undefined : this.#plans.get(statement);
     const plan = (known?.generation === generation ? known.plan : null) ?? planOf(this.#connection, sql);
     if (plan !== known?.plan) this.#plans.set(statement, { plan, generation });
-    this.#isAllOrdered ||= this.queries.has(statement) && !plan?.ordered;
+    this.#isAllOrdered ||= statement.info.searchesRows && !plan?.ordered;
     for (const table of plan?.ordered ?? []) this.#ordered.add(this.#keyOf(tenant?.name, table));
     return plan;
   }

@@ -35,18 +35,25 @@ export class StatementCache<S extends CachedStatement> {
   /** Statements that were put since the last hit. */
   #missCount = 0;
   readonly #refused = new Int32Array(refusedMax);
+  #soughtKey = 0;
   /** The entry that was taken last. Its statement usually returns next. */
   #taken: Entry<S> | null = null;
 
   /** Checks out the idle statement for the SQL from `from` on, until `put`. Returns null if there is none. */
   take(sql: Uint8Array, from: number): S | null {
-    const found = this.#entries.get(hash(sql, from));
+    this.#soughtKey = hash(sql, from);
+    const found = this.#entries.get(this.#soughtKey);
     if (found === undefined || !found.isIdle || !sameText(found.statement.text, sql, from)) return null;
     this.#missCount = 0;
     found.isIdle = false;
     found.wasUsed = true;
     this.#taken = found;
     return found.statement;
+  }
+
+  /** Whether `put` would turn away the SQL of the last `take`, as unlikely to be sent again. */
+  get wouldRefuse(): boolean {
+    return this.#missCount >= missesMax && this.#refused[this.#soughtKey % refusedMax] !== this.#soughtKey;
   }
 
   /** Adds an idle statement. Returns the statements that the caller must finalize now, which may include this one. */

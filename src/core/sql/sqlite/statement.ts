@@ -44,6 +44,8 @@ interface StatementInfo {
   /** Length of the statement's own text, up to SQLite's tail. */
   readonly length: number;
   readonly outsideTransaction: boolean;
+  /** True if it selects, updates or deletes, also in a trigger. No other statement can depend on the order of rows. */
+  readonly searchesRows: boolean;
   readonly callsChanges: boolean;
   /** True for a client's ANALYZE or PRAGMA. */
   readonly mayAnalyze: boolean;

@@ -1,5 +1,5 @@
 import { foldCase } from "../../base/names/mod.ts";
-import { isBlankFrom, WordReader } from "./word-reader.ts";
+import { isBlankFrom, isParameterSign, WordReader } from "./word-reader.ts";
 
 /** A `SELECT` with parameters in place of its literals. */
 export interface ParameterizedSql {
@@ -39,7 +39,7 @@ export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   while (!words.isAtEnd) {
     const { at } = words;
     const first = sql[at] ?? 0;
-    if (isAmong("?:@$#", first)) return null;
+    if (isParameterSign(first)) return null;
     const keyword: string | null = first > 0x40 ? words.takeOneOf(isInWhere ? keywords : ["where"]) : null;
     if (keyword === "or" || keyword === "case") return null;
     if (keyword !== null) {
@@ -116,7 +116,7 @@ function endsCondition(sql: Uint8Array, words: WordReader): boolean {
 
 /** False for the last character of `->`, `->>`, `<<` and `>>`. */
 const isComparison = (sql: Uint8Array, at: number): boolean =>
-  sql[at] === 0x3d || (isAmong("<>", sql[at]) && sql[at - 1] !== sql[at] && sql[at - 1] !== 0x2d);
+  sql[at] === 0x3d || ((sql[at] === 0x3c || sql[at] === 0x3e) && sql[at - 1] !== sql[at] && sql[at - 1] !== 0x2d);
 
 /** Returns the value of a string without inner quotes, or of a safe integer. Not 0 or 1, which the planner expects to match more rows. */
 function literalAt(sql: Uint8Array, at: number, end: number): number | Uint8Array | null {

@@ -69,7 +69,10 @@ test("the statement cache stops admitting SQL that never repeats, but still admi
   const cache = new StatementCache<{ readonly text: Uint8Array }>();
   const isAdded = (sql: string): boolean => {
     const statement = { text: utf8(sql) };
-    return !cache.put(statement).includes(statement);
+    cache.take(statement.text, 0);
+    const { wouldRefuse } = cache;
+    expect(cache.put(statement).includes(statement)).toBe(wouldRefuse);
+    return !wouldRefuse;
   };
   expect(Array.from({ length: 10_000 }, (_, at) => `SELECT ${at}`).filter(isAdded).length).toBe(1_024);
   expect(["SELECT 'again'", "SELECT 'other'", "SELECT 'again'"].map(isAdded)).toEqual([false, false, true]);
