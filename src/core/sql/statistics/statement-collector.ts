@@ -1,28 +1,30 @@
 /**
  * Each thread sums the runs of its statements, and reports the sums shortly after the first of them, so an idle thread has no timer.
  *
- * Adding a run to an existing sum is almost free. Summarizing a new SQL text, and reporting one more sum, are not. A thread has an
- * allowance for that work, and only when it is used up does the thread sample the quick runs that would need it. So counts are exact on a
- * quiet node, and on a busy one whose statements have parameters.
+ * Adding a run to an existing sum is almost free. Looking up the summary of a new SQL text, and reporting one more sum, are not. A new
+ * summary costs the most, because it also takes a row in the node's table. A thread has an allowance for each of these two kinds of work,
+ * and only when one is used up does the thread sample the quick runs that would need it. So counts are exact on a quiet node, and on a busy
+ * one whose statements have parameters.
  */
 import type { Clock, Timers } from "../../ports/mod.ts";
-import { type KnownSchema, type ParsedBody, sqlSummary, summaryReadBytesMax } from "../request/mod.ts";
+import { type ParsedBody, sqlSummary } from "../request/mod.ts";
 import { isOwnSql } from "../results/mod.ts";
 import type { SqlConnection, SqlStatement } from "../sqlite/mod.ts";
-import { statementEnd } from "../words/mod.ts";
 import { Allowance } from "./allowance.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { StatementRow } from "./statement-rows.ts";
+import { Summaries, summarize } from "./summaries.ts";
 
 /** How long a thread keeps its sums. */
 const reportDelayMs = 100;
 /** After this time, a thread has reported what it had run before, unless a long statement occupies it. */
 export const reportedWithinMs = 2 * reportDelayMs;
 const pendingRowsMax = 256;
-const summaryLengthMax = 2000;
 /** Estimated CPU time of the work that the allowance covers. */
 const costUs = { row: 4, text: 10, textByte: 0.1, textMax: 1000 };
 const allowanceUs = { burst: 50_000, perSecond: 5_000 };
+/** The burst covers the statements of a large application that has just started. */
+const newSummaries = { burst: 600, perSecond: 25 };
 /** A run is never sampled if it took this many times as long as recording it does. */
 const worthFactor = 50;
 const sampleWeight = 64;
@@ -61,8 +63,10 @@ export class StatementCollector {
   readonly #slowLog: SlowLog | null;
   readonly #slowMs: number;
   readonly #allowance = new Allowance(allowanceUs.burst, allowanceUs.perSecond);
+  readonly #newSummaries = new Allowance(newSummaries.burst, newSummaries.perSecond);
   /** The unreported sums, by summary and database. */
   readonly #pending = new Map<string, Map<string | null, StatementRow>>();
+  readonly #summaries = new Summaries();
   #pendingRows = 0;
   #cancelTimer: (() => void) | null = null;
   #attempt: Attempt | null = null;
@@ -92,10 +96,13 @@ export class StatementCollector {
       this.#attempt.totalMs += elapsedMs;
     }
     const db = connection.tenant?.name ?? null;
+    const isUsable = run.isOrderly && !connection.isAborted && !connection.closed;
     const known = statement.summary === null ? undefined : this.#pending.get(statement.summary)?.get(db);
-    const weight = known !== undefined || isSlow ? 1 : this.#weightOf(statement, sql, elapsedMs);
+    const isExact = known !== undefined || isSlow || !isUsable || this.#admits(connection, statement, sql, elapsedMs);
+    const weight = isExact ? 1 : this.#sample();
     if (weight === 0) return;
-    const row = known ?? this.#rowOf(statement.summary ?? summarize(connection, statement, sql, run), db);
+    if (isUsable) statement.summary ??= this.#summaries.findOrAdd(connection, statement, sql);
+    const row = known ?? this.#rowOf(statement.summary ?? summarize(sql), db);
     row.calls += weight;
     row.totalMs += weight * elapsedMs;
     row.maxMs = Math.max(row.maxMs, elapsedMs);
@@ -145,11 +152,19 @@ export class StatementCollector {
     if (rows.length > 0) this.#report(rows);
   }
 
-  /** Returns the number of runs for which a run without a pending sum stands, or 0 to skip it. */
-  #weightOf({ summary }: SqlStatement, sql: Uint8Array, elapsedMs: number): number {
-    const textUs = summary === null ? Math.min(costUs.textMax, costUs.text + sql.length * costUs.textByte) : 0;
-    const us = costUs.row + textUs;
-    if (elapsedMs * 1000 >= worthFactor * us || this.#allowance.take(us, this.#clock.monotonicMs())) return 1;
+  /** Returns whether the thread can afford to record a run that has no pending sum. Gives the statement its summary if that is cached. */
+  #admits(connection: SqlConnection, statement: SqlStatement, sql: Uint8Array, elapsedMs: number): boolean {
+    const textUs = Math.min(costUs.textMax, costUs.text + sql.length * costUs.textByte);
+    const us = costUs.row + (statement.summary === null ? textUs : 0);
+    if (elapsedMs * 1000 >= worthFactor * us) return true;
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#allowance.take(us, nowMs)) return false;
+    statement.summary ??= this.#summaries.find(connection, sql);
+    return statement.summary !== null || this.#newSummaries.take(1, nowMs);
+  }
+
+  /** Returns the number of runs for which a run stands, or 0 to skip it. */
+  #sample(): number {
     this.#random = (Math.imul(this.#random, 1664525) + 1013904223) >>> 0;
     return this.#random < 2 ** 32 / sampleWeight ? sampleWeight : 0;
   }
@@ -188,18 +203,4 @@ function note(attempt: Attempt, row: StatementRow, calls: number, run: Statement
   if (run.elapsedMs < attempt.slowestMs) return;
   attempt.slowestMs = run.elapsedMs;
   attempt.slowest = row;
-}
-
-/** Returns the statement's summary, and keeps it for later runs. */
-function summarize(connection: SqlConnection, statement: SqlStatement, sql: Uint8Array, run: StatementRun): string {
-  const start = sql.subarray(0, summaryReadBytesMax + 1);
-  const own = start.subarray(0, statementEnd(start, 0));
-  if (!run.isOrderly || connection.isAborted || connection.closed) return sqlSummary(own, summaryLengthMax);
-  const schema: KnownSchema = {
-    resultTables: () =>
-      Array.from({ length: statement.columnCount() }, (_, at) => statement.columnTableName(at) ?? []).flat(),
-    hasColumn: (table, column) => connection.hasColumn(table, column),
-  };
-  statement.summary = sqlSummary(own, summaryLengthMax, schema);
-  return statement.summary;
 }

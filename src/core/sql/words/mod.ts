@@ -15,6 +15,7 @@ export {
 export { type Change, changesOf, isWrite, type Write } from "./statement-changes.ts";
 export { scriptEffect, statementEffect, storesNoData } from "./statement-effect.ts";
 export { type StatementKind, statementKind } from "./statement-kind.ts";
+export { templateOf } from "./statement-template.ts";
 export {
   insertsRows,
   isOn,

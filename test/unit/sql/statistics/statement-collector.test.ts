@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
-import { parseBody } from "../../../../src/core/sql/request/mod.ts";
+import { parseBody, sqlSummary } from "../../../../src/core/sql/request/mod.ts";
 import { asOwnSql, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import {
   SlowLog,
@@ -26,6 +26,7 @@ class Thread {
   stepMs = 0;
   nowMs = 0;
   readonly lines: string[] = [];
+  readonly reported: StatementRow[] = [];
   readonly timers = new Set<() => void>();
   readonly table = new StatementTable(50);
   readonly connection = sqlite.openWriter(new MemoryStore(), { foreignKeys: false, tenant: () => ({ name: "shop" }) });
@@ -43,7 +44,11 @@ class Thread {
     };
     const clock = { nowMs: () => 0, monotonicMs };
     const slowLog = new SlowLog(10, clock, (text) => this.lines.push(text));
-    this.collector = new StatementCollector({ clock, timers: { after } }, (rows) => this.table.add(rows), slowLog);
+    const report = (rows: readonly StatementRow[]): void => {
+      this.reported.push(...rows);
+      this.table.add(rows);
+    };
+    this.collector = new StatementCollector({ clock, timers: { after } }, report, slowLog);
     this.runner = new StatementRunner(this.connection, clock, undefined, this.collector);
     this.connection.run(
       "CREATE TABLE t(a, b); INSERT INTO t(a) VALUES (1), (2), (3); CREATE VIEW v AS SELECT * FROM t",
@@ -92,6 +97,41 @@ test("a busy thread samples new texts, and still counts a repeated text exactly"
   expect(repeated).toMatchObject({ calls: 15_000, isEstimated: false });
   expect(sampled?.isEstimated).toBe(true);
   expect(Math.abs((sampled?.calls ?? 0) - 15_000)).toBeLessThan(2000);
+});
+
+test("a flood of new shapes makes few rows, while a known shape with new literals stays exact", () => {
+  const thread = new Thread();
+  for (let count = 0; count < 1200; count++) thread.run(`SELECT ${count}`, `SELECT 1 AS a${count}`);
+  thread.collector.flush();
+  const known = thread.reported.filter(({ sql }) => sql === "SELECT ?");
+  expect(known.reduce((sum, { calls }) => sum + calls, 0)).toBe(1200);
+  expect(known.some(({ isEstimated }) => isEstimated)).toBe(false);
+  expect(thread.reported.length).toBeLessThan(650);
+});
+
+test("a cached summary is never that of another statement", () => {
+  const thread = new Thread();
+  const ends = ["1", "'1'", "-1", "-'1'", "1e+5", "1+5", "1 + 5", "1.5", "x'31'", "'a' 'b'", "'a''b'", "1 /* c */"];
+  const keys = ["1", "2", "1, 2", "1, 1", "'1'", "a, 2 DESC", "a, 1 DESC"];
+  const long = `'${"x".repeat(70_000)}'`;
+  for (const sql of [
+    ...[...ends, long, `${long}, 1`, "'x', 1"].map((end) => `SELECT ${end}`),
+    ...keys.map((key) => `SELECT a, b FROM t ORDER BY ${key}`),
+    ...["a", "b"].map((c) => `CREATE TRIGGER IF NOT EXISTS r DELETE ON t BEGIN SELECT 1; SELECT old.${c}; END`),
+  ]) {
+    thread.table.reset();
+    thread.run(sql);
+    expect(thread.rows()[0]?.sql).toBe(sqlSummary(new TextEncoder().encode(sql)));
+  }
+});
+
+test("a cached summary follows the schema, which tells names in double quotes from values", () => {
+  const thread = new Thread();
+  expect(thread.summaryOf('SELECT "c", 1 FROM t')).toBe("SELECT ?, ? FROM t");
+  thread.connection.run("ALTER TABLE t ADD c");
+  expect(thread.summaryOf('SELECT "c", 2 FROM t')).toBe('SELECT "c", ? FROM t');
+  thread.connection.run("ALTER TABLE t DROP c");
+  expect(thread.summaryOf('SELECT "c", 3 FROM t')).toBe("SELECT ?, ? FROM t");
 });
 
 test("an abandoned attempt adds time but no call, even if it has been reported", () => {
