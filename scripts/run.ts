@@ -14,6 +14,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "memory",
     "ordinary-day",
     "scan",
+    "sweep",
     "tenants",
     "tokens",
     "transactions",

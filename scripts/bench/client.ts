@@ -3,7 +3,7 @@
  * scripts/bench/client.ts URL LOAD-AS-JSON` prints one line `LOAD {…}`.
  */
 import { connect } from "node:net";
-import { type Load, randomMark, requestTemplates } from "./load.ts";
+import { type Load, randomMark, requestTemplates, responseLength } from "./load.ts";
 
 const [url = "", json = "{}"] = process.argv.slice(2);
 const { hostname, host, port } = new URL(url);
@@ -22,28 +22,6 @@ function nextRequest(): string {
   const filled = (text: string): string => text.replaceAll(randomMark, () => String(Math.floor(number())));
   const content = filled(body);
   return `${filled(head)}${Buffer.byteLength(content)}\r\n\r\n${content}`;
-}
-
-/**
- * Returns the length of the response that begins `bytes`, or -1 if more must come. It walks a chunked body chunk by
- * chunk, because the body may contain bytes that look like its end.
- */
-function responseLength(bytes: Buffer): number {
-  const headEnd = bytes.indexOf("\r\n\r\n");
-  if (headEnd < 0) return -1;
-  const head = bytes.toString("latin1", 0, headEnd).toLowerCase();
-  const length = head.match(/\r\ncontent-length: *(\d+)/)?.[1];
-  let at = headEnd + 4;
-  if (length !== undefined) return bytes.length >= at + Number(length) ? at + Number(length) : -1;
-  if (!head.includes("\r\ntransfer-encoding: chunked")) return at;
-  for (;;) {
-    const lineEnd = bytes.indexOf("\r\n", at);
-    if (lineEnd < 0) return -1;
-    const size = Number.parseInt(bytes.toString("latin1", at, lineEnd), 16);
-    at = lineEnd + 2 + size + 2;
-    if (at > bytes.length) return -1;
-    if (size === 0) return at;
-  }
 }
 
 function runClient(): Promise<void> {

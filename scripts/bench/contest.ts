@@ -38,6 +38,16 @@ export interface Settings extends Pick<Subject, "tableRows" | "turnSeconds"> {
   readonly turns: number;
 }
 
+/** Creates a directory that is removed when this process ends. */
+export function dataDir(parent: string): string {
+  const dir = mkdtempSync(join(parent, "quolite-bench-"));
+  // Nodes end with this process, but may still write for a moment.
+  process.once("exit", () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
+  process.once("SIGINT", () => process.exit(130));
+  process.once("SIGTERM", () => process.exit(143));
+  return dir;
+}
+
 const quietMs = 100;
 const quietWaitMsMax = 1000;
 

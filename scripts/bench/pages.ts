@@ -59,7 +59,9 @@ export const userTables: readonly { readonly head: readonly string[]; readonly c
   },
 ];
 
-const markedFigures = /(?<=<!-- npm run bench writes from here -->\n\n).*(?=\n\n<!-- to here -->)/s;
+const comparison = "npm run bench";
+const markedFigures = (writer: string): RegExp =>
+  new RegExp(`(?<=<!-- ${writer} writes from here -->\n\n).*?(?=\n\n<!-- to here -->)`, "s");
 
 interface Report {
   readonly conditions: string;
@@ -161,14 +163,14 @@ export function summaryOf(figures: string): string {
 }
 
 /** Returns the text between a page's markers. Throws if the page has none. */
-export function figuresOf(page: string): string {
-  const figures = markedFigures.exec(page)?.[0];
-  if (figures === undefined) throw new Error(`expected markers in the page that match ${markedFigures}`);
+export function figuresOf(page: string, writer = comparison): string {
+  const figures = markedFigures(writer).exec(page)?.[0];
+  if (figures === undefined) throw new Error(`expected markers in the page that match ${markedFigures(writer)}`);
   return figures;
 }
 
 /** Replaces the text between a page's markers. Throws if the page has none. */
-export function withFigures(page: string, figures: string): string {
-  figuresOf(page);
-  return page.replace(markedFigures, () => figures);
+export function withFigures(page: string, figures: string, writer = comparison): string {
+  figuresOf(page, writer);
+  return page.replace(markedFigures(writer), () => figures);
 }

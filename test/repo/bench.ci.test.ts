@@ -18,6 +18,7 @@ import {
 import { quietRows, quietTables } from "../../scripts/bench/quiet.ts";
 import { cells, pooled, table } from "../../scripts/bench/report.ts";
 import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
+import { isFlagged, isSuspect } from "../../scripts/bench/sweep-report.ts";
 
 describe("figures", () => {
   const read = (page: string): string => readFileSync(join(import.meta.dirname, "../..", page), "utf8");
@@ -165,6 +166,32 @@ describe("figures", () => {
     expect(figuresOf(written)).toBe("$& new");
     expect(withFigures(written, figuresOf(page))).toBe(page);
     expect(() => withFigures("# No markers", "new")).toThrow("expected markers");
+  });
+});
+
+describe("the sweep", () => {
+  const cost = (cpuUs: number, entries = 0) => ({ cpuUs, entries });
+
+  test.each([
+    ["three times the CPU time", cost(300), cost(100), cost(100), false],
+    ["more than that", cost(310), cost(100), null, true],
+    ["more than three times rqlite's", cost(310), cost(300), cost(100), true],
+    ["a write without group commit", cost(100, 1), cost(100, 0.1), null, true],
+    ["a read that needs log entries", cost(100, 0.1), cost(100), null, false],
+  ])("decides whether to flag %s", (name, own, baseline, rqlite, expected) => {
+    expect(isFlagged({ name, turns: [{ own, baseline, rqlite }] })).toBe(expected);
+  });
+
+  test("doesn't clear a case because its baseline had one slow turn", () => {
+    const finding = { name: "read", turns: [{ own: cost(400), baseline: cost(400), rqlite: null }] };
+    expect(isSuspect(finding, [cost(100), cost(100), cost(400)])).toBe(true);
+    expect(isSuspect(finding, [cost(400)])).toBe(false);
+  });
+
+  test("replaces only its own figures in the manual", () => {
+    const page = readFileSync(join(import.meta.dirname, "../../docs/benchmarks.md"), "utf8");
+    const written = withFigures(page, "new", "the sweep");
+    expect([figuresOf(written), figuresOf(written, "the sweep")]).toEqual([figuresOf(page), "new"]);
   });
 });
 

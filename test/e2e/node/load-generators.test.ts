@@ -1,8 +1,11 @@
 import { spawn } from "node:child_process";
 import { createServer } from "node:http";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { drive, hasWrk, type Load, randomMark } from "../../../scripts/bench/load.ts";
+import { type Call, takeTurn } from "../../../scripts/bench/sweep-load.ts";
+import { startSite } from "../../../scripts/bench/sweep-sites.ts";
 
 describe("the benchmark's load generators", () => {
   const load: Load = {
@@ -72,4 +75,16 @@ describe("the benchmark's load generators", () => {
     });
     expect(asked).toEqual(all);
   });
+});
+
+test("a turn of the sweep counts log entries, and fails on a wrong response or a missing row", async () => {
+  await using stack = new AsyncDisposableStack();
+  const site = await startSite({ rows: 1 }, { runtime: "node" }, tmpdir(), stack);
+  const turn = (call: Call, addedRows: number) =>
+    takeTurn(site, { run: (send) => send(call), addedRows, clients: 1 }, { cpuMs: 0 });
+  const insert = { path: "/db/execute", body: ["INSERT INTO events(n) VALUES(1)"] };
+  expect((await turn(insert, 1)).entries).toBeGreaterThanOrEqual(1);
+  await expect(turn(insert, 2)).rejects.toThrow("new rows");
+  await expect(turn({ ...insert, expected: "fiona" }, 1)).rejects.toThrow("expected fiona");
+  await expect(turn({ ...insert, body: ["DELETE FROM missing"] }, 0)).rejects.toThrow("no such table");
 });
