@@ -48,7 +48,7 @@ describe.each(["default", "named"])("a long embedded transaction in a %s databas
     });
     expect([await db.query(allRows), recordFiles()]).toEqual([rows, []]);
     const reported: Change[] = [];
-    while (reported.length < rowCount) reported.push(...((await changes.next()).value.changes ?? []));
+    while (reported.length < rowCount) reported.push(...((await changes.next()).value.events ?? []));
     expect(reported.map(({ after }) => after?.drawn)).toEqual(rows.map(({ drawn }) => drawn));
   });
 
