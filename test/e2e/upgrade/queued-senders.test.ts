@@ -13,8 +13,15 @@ async function asAdmin(node: MemberProcess, path: string, ...sqls: readonly stri
   return JSON.parse(await (await callWith(admin, node, `POST ${path}`, sqls)).text());
 }
 
+interface QueueOptions {
+  readonly db?: string;
+  /** The SQL expression to insert instead of the position. */
+  readonly value?: string;
+  beforeLast?(): Promise<unknown>;
+}
+
 /** Queues a full batch, in which the senders take turns to insert their positions. Returns the rows and the number of log entries. */
-async function queue(node: MemberProcess, senders: readonly string[], db = "", beforeLast?: () => Promise<unknown>) {
+async function queue(node: MemberProcess, senders: readonly string[], { db = "", value, beforeLast }: QueueOptions = {}) {
   const clear = async (): Promise<number> =>
     (await asAdmin(node, `/db/execute?raft_index${db}`, "DROP TABLE IF EXISTS t", "CREATE TABLE t(n)")).raft_index;
   const before = await clear();
@@ -24,7 +31,7 @@ async function queue(node: MemberProcess, senders: readonly string[], db = "", b
     const response = await fetch(`${node.url}/db/execute?queue${isLast ? "&wait" : ""}${db}`, {
       method: "POST",
       headers: { authorization: senders[at % senders.length] ?? "" },
-      body: JSON.stringify([`INSERT INTO t VALUES(${at})`]),
+      body: JSON.stringify([`INSERT INTO t VALUES(${value ?? at})`]),
     });
     expect(await response.text()).toContain("sequence_number");
   }
@@ -59,12 +66,17 @@ test.for(["this release", "0.6.0"])(
         rows: "1235",
         ...(!isOld && { entries: 1 }),
       });
-      expect(await queue(node, devices)).toEqual(whole);
+      // A token with table rules sees the counters of its own consecutive writes, and of no others.
+      const inPairs = devices.flatMap((device) => [device, device]);
+      expect(await queue(node, inPairs, { value: "last_insert_rowid()" })).toEqual({
+        rows: "010305",
+        entries: isOld ? 3 : 1,
+      });
       expect(await queue(node, [user("ada"), user("bob"), `Bearer ${admin}`])).toEqual(whole);
-      expect(await queue(node, bound, "&db=acme")).toEqual(whole);
+      expect(await queue(node, bound, { db: "&db=acme" })).toEqual(whole);
     }
     expect(await queue(follower, ["eve", "ada", "bob"].map(user))).toMatchObject({ rows: "1245" });
     const withdraw = () => callWith(admin, leader, "DELETE /tokens/three");
-    expect(await queue(follower, bound, "&db=acme", withdraw)).toMatchObject({ rows: "135" });
+    expect(await queue(follower, bound, { db: "&db=acme", beforeLast: withdraw })).toMatchObject({ rows: "135" });
   },
 );

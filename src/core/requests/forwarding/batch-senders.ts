@@ -24,8 +24,8 @@ interface ForwardedWrites {
   readonly senders: readonly ForwardedSender[];
 }
 
-export const isSameSender = (one: BatchSender, other: BatchSender | undefined): boolean =>
-  one.authorization === other?.authorization && one.tableRules === other.tableRules;
+export const isSameSender = (one: BatchSender, other: BatchSender | string | undefined): boolean =>
+  typeof other === "object" && one.authorization === other.authorization && one.tableRules === other.tableRules;
 
 /** Returns the body of the call `queued`: a batch whose first part lists the senders of the others. A repeated sender is null. */
 export function encodeQueued(bodies: readonly Uint8Array[], senders: readonly BatchSender[]): Bytes {
@@ -69,12 +69,12 @@ export async function withSenders<Work extends NodeWork>(
   { standalonePragmas }: Pick<LocalOperations, "standalonePragmas">,
 ): Promise<Work> {
   const [first] = senders;
-  if (typeof first === "object" && senders.every((sender) => typeof sender === "object" && isSameSender(sender, first)))
+  if (typeof first === "object" && senders.every((sender) => isSameSender(first, sender)))
     return withRules(work, first.tableRules);
-  const optionsOf = async (sender: BatchSender | string): Promise<PartOptions> => {
+  const optionsOf = async (sender: BatchSender | string, at: number): Promise<PartOptions> => {
     if (typeof sender === "string") return { refusal: sender };
     const { authorization, tableRules } = sender;
-    if (tableRules !== undefined) return { tableRules };
+    if (tableRules !== undefined) return { tableRules, keepsCounters: isSameSender(sender, senders[at - 1]) };
     const followed = await standalonePragmas.follow(work, { ...ownCaller, authorization });
     return { earlierForeignKeys: followed.requestOptions.options.earlierForeignKeys };
   };

@@ -2,7 +2,7 @@
  * Sends a batch of queued writes to the leader, which checks the credentials of each write in the call `queued`.
  *
  * A leader of 0.6.0 or earlier checks only one client's credentials for a call. It gets the batch's first writes, as far as it has confirmed
- * that their senders have the same rights, and the others count as `notBegun`. After a failover, the reply to one attempt may be the stored
+ * that their senders may write to all tables, and the others count as `notBegun`. After a failover, the reply to one attempt may be the stored
  * reply to another, which has covered more or fewer writes. So a shortened batch ends with an invalid write, whose position among the
  * errors tells where the batch was cut.
  */
@@ -122,19 +122,18 @@ export class ForwardedBatch implements LeaderOperation<Reply> {
     return end === -1 ? this.#senders.length : end;
   }
 
-  /** Counts the first writes whose senders have the same rights on the leader. */
+  /** Counts the first writes whose senders may write to all tables on the leader. Tokens with table rules must not share their counters. */
   async #confirmedCount(leader: NodeAddress): Promise<number> {
     // `PRAGMA foreign_keys=OFF` holds only for its sender.
     const { client, local } = this.#runners;
     if ((local.standalonePragmas.settings?.foreignKeysOff?.untilMs ?? 0) > client.watch.clock.nowMs()) return 0;
-    const hasSameRules = ({ tableRules }: BatchSender): boolean => tableRules === this.#first.tableRules;
-    const count = this.#countWhile(hasSameRules);
+    const count = this.#countWhile(({ tableRules }) => tableRules === undefined);
     const candidates = this.#senders.filter((_, at) => at < count && this.#bodies[at]?.length !== 0);
     const unchecked = [...new Set(candidates.map(({ authorization }) => authorization))];
     if (unchecked.length === 1) return count;
     const confirmed = new Set<string | null>();
     const confirm = async (authorization: string | null): Promise<void> => {
-      if (await this.#hasSameRights(leader, authorization)) confirmed.add(authorization);
+      if (await this.#isUnrestricted(leader, authorization)) confirmed.add(authorization);
     };
     // The steps double, so that few calls are wasted on the senders behind a refused one.
     for (let asked = 0; asked < unchecked.length && confirmed.size === asked; asked = 2 * asked + 2)
@@ -145,10 +144,8 @@ export class ForwardedBatch implements LeaderOperation<Reply> {
     );
   }
 
-  /** Only the cluster's tokens have table rules, so they are the same on all nodes that find any. */
-  async #hasSameRights(leader: NodeAddress, authorization: string | null): Promise<boolean> {
+  async #isUnrestricted(leader: NodeAddress, authorization: string | null): Promise<boolean> {
     const restricted = await this.#probe(leader, "restricted", authorization);
-    if (this.#first.tableRules !== undefined) return restricted === "allowed";
     return restricted === "denied" && (await this.#probe(leader, "statements", authorization)) === "allowed";
   }
 

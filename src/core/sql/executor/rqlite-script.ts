@@ -31,7 +31,7 @@ import {
   type StopReason,
   type TransactionScope,
 } from "../results/mod.ts";
-import { noCounters, type SqlStatement } from "../sqlite/mod.ts";
+import { type ChangeCounters, noCounters, type SqlStatement } from "../sqlite/mod.ts";
 import { endsAt, isBlankFrom, readTransactionVerb } from "../words/mod.ts";
 import { Halt, noMemoryForEntries } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
@@ -107,6 +107,8 @@ export class RqliteScript {
   #mayHaveCommitted = false;
   /** Kind of the current response entry. */
   #kind: EntryKind = "write";
+  /** The counters after the batch's last write with table rules. */
+  #limitedCounters: ChangeCounters = noCounters;
 
   constructor(scope: Scope, endpoint: StatementEndpoint, options: StatementOptions) {
     this.#scope = scope;
@@ -155,7 +157,7 @@ export class RqliteScript {
     connection.setTableRules(own.tableRules);
     // The counters that other users have left would tell a limited token about their writes.
     const before = own.tableRules === undefined ? null : connection.counters();
-    if (before !== null) connection.restoreCounters(noCounters);
+    if (before !== null) connection.restoreCounters(own.keepsCounters ? this.#limitedCounters : noCounters);
     let halt: Halt | null = null;
     try {
       yield* this.#request(statements, own.refusal ?? fault);
@@ -165,7 +167,10 @@ export class RqliteScript {
       halt = thrown;
     }
     connection.setTableRules(undefined);
-    if (before !== null) connection.restoreCounters(before);
+    if (before !== null) {
+      this.#limitedCounters = connection.counters();
+      connection.restoreCounters(before);
+    }
     if (halt !== null) throw halt;
   }
 
