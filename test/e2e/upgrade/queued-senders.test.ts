@@ -21,7 +21,11 @@ interface QueueOptions {
 }
 
 /** Queues a full batch, in which the senders take turns to insert their positions. Returns the rows and the number of log entries. */
-async function queue(node: MemberProcess, senders: readonly string[], { db = "", value, beforeLast }: QueueOptions = {}) {
+async function queue(
+  node: MemberProcess,
+  senders: readonly string[],
+  { db = "", value, beforeLast }: QueueOptions = {},
+) {
   const clear = async (): Promise<number> =>
     (await asAdmin(node, `/db/execute?raft_index${db}`, "DROP TABLE IF EXISTS t", "CREATE TABLE t(n)")).raft_index;
   const before = await clear();
