@@ -2,6 +2,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Change, Transaction } from "../../../src/core/client/database.ts";
 import { DirectRunner } from "../../../src/core/sql/executor/mod.ts";
+import { SessionWorker } from "../../../src/core/storage/reader/session-worker.ts";
 import { recordName } from "../../../src/core/storage/work/mod.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
@@ -21,10 +22,10 @@ async function opened(kind: string) {
   await db.exec("CREATE TABLE t(id INTEGER PRIMARY KEY, drawn, time, padding); CREATE TABLE other(v)");
   const { mock } = vi.spyOn(DirectRunner.prototype, "runIn");
   const directCount = () => mock.results.splice(0).filter(({ value }) => value !== null).length;
-  // The main thread's reader is loaded on demand, and its first statements may be too slow.
+  // On a busy machine, the first statements may be too slow for the main thread.
   const attempt = () => db.transaction((tx) => tx.execute("DELETE FROM t WHERE id = 0")).then(directCount);
   await expect.poll(attempt, { timeout: 30_000 }).toBe(1);
-  return { db, dir, directCount, recordFiles: () => readdirSync(dir).filter((name) => name.endsWith("-0.tmp")) };
+  return { node, db, dir, directCount, recordFiles: () => readdirSync(dir).filter((name) => name.endsWith("-0.tmp")) };
 }
 
 async function insertRows(tx: Transaction) {
@@ -90,4 +91,25 @@ test("a named database's new full-text index is guarded on a connection that was
   const { db } = await opened("named");
   await db.exec("CREATE VIRTUAL TABLE notes USING fts5(text)");
   await expect(db.transaction((tx) => tx.execute("DELETE FROM notes_data"))).rejects.toThrow("notes_data");
+});
+
+test("the first transaction after opening begins on the main thread", async () => {
+  const db = await open({ dir: workspace(), schema: "CREATE TABLE t(v)" });
+  onTestFinished(() => db.close());
+  const receive = vi.spyOn(SessionWorker.prototype, "receive");
+  await db.transaction((tx) => tx.execute("INSERT INTO t VALUES(1)"));
+  expect(receive).toHaveBeenCalled();
+});
+
+test("a parallel transaction doesn't run again in the replacement of its dropped database", async () => {
+  const { node, db } = await opened("named");
+  let runCount = 0;
+  const transaction = db.transaction(async (tx) => {
+    await tx.execute("INSERT INTO other VALUES(1)");
+    if (++runCount > 1) return;
+    await node.databases.drop("shop");
+    await (await node.databases.create("shop")).exec("CREATE TABLE other(v)");
+  }, "parallel");
+  await expect(transaction).rejects.toThrow("was dropped or replaced");
+  expect(await db.query("SELECT * FROM other")).toEqual([]);
 });

@@ -344,6 +344,8 @@ export class Transactions {
       transaction.abort(locked ?? leaderChanged);
       return locked === null || locked === leaderChanged ? this.#postponed() : failedReply(locked);
     }
+    // Otherwise an application's first transaction, which is often a long import, would run in a reader thread.
+    if (caller.isEmbedded === true) await this.#host.shortReads.load();
     const end = await this.#operations.readIndex(null, caller);
     if (transaction.error === endedTransaction) return failedReply(endedTransaction);
     if (end.type !== "index") {

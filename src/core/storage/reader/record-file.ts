@@ -51,9 +51,10 @@ export class RecordFile implements RecordSpill {
 
   remove(): void {
     if (this.#file === null) return;
-    this.#file.close();
+    const file = this.#file;
     this.#file = null;
     try {
+      file.close();
       this.#files.remove(this.#path);
     } catch (error) {
       // The next start removes the file.

@@ -17,6 +17,7 @@ interface InlineSessionParts {
   /** Is charged for a request that had to be abandoned. */
   readonly budget: InlineBudget;
   readonly events: SessionEvents;
+  newest(): LogIndex;
   /** Opens a session on the same snapshot in a reader thread. */
   openInThread(): ReaderSession | null;
   left(): void;
@@ -60,7 +61,8 @@ export class InlineSession implements ReaderSession {
   }
 
   #run(command: SessionCommand): void {
-    const { reads, clock, worker, id, at, events, budget } = this.#parts;
+    const { reads, clock, worker, id, events, budget } = this.#parts;
+    const at = this.#snapshotFor(command);
     const startedMs = clock.monotonicMs();
     const mayRun =
       command.type !== "run" || (command.request.body.length <= inlineSession.bodyBytesMax && reads.isCurrent(worker));
@@ -79,6 +81,13 @@ export class InlineSession implements ReaderSession {
       if (step.type === "commit") this.#state = "committing";
       events.stepped(step);
     }
+  }
+
+  /** After a refused commit, the newest snapshot tells a conflict, which clients retry, from a database that was dropped or replaced. */
+  #snapshotFor(command: SessionCommand): LogIndex {
+    const { reads, worker, at, isEmbedded } = this.#parts;
+    const isRefused = isEmbedded && command.type === "resume" && command.error !== null;
+    return isRefused && reads.sessions() === worker ? this.#parts.newest() : at;
   }
 
   #leave(): void {
