@@ -50,7 +50,11 @@ export class HostDouble implements RequestContext {
   clientWrites = 0;
   readonly isBlockedTooLong = (): boolean => false;
   readonly isOpen = true;
-  readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null, false), read: () => null };
+  readonly shortReads: RequestContext["shortReads"] = {
+    add: (_, answered) => answered(null, false),
+    read: () => null,
+    load: async () => {},
+  };
   readonly tasks = new Map<RequestId, Task>();
   readonly events: NodeEvent[] = [];
   isFull = false;
