@@ -54,8 +54,9 @@ export function fromCall(method: (...parameters: never[]) => unknown, error: unk
   const { stack } = error;
   // Some browsers lack this function.
   Error.captureStackTrace?.(error, method);
-  // Node adds a frame of its event loop if the response came from a socket.
-  const fromProgram = error.stack?.replace(/\n {4}at process\.processTicksAndRejections .*/, "") ?? "";
+  // Node and Deno put frames of their event loop in front of the awaiting functions.
+  const fromProgram =
+    error.stack?.replace(/(?:\n {4}at (?!async ).* \((?:node|ext):.*)+(?=\n {4}at async |$)/, "") ?? "";
   // If the application doesn't await the call, it appears in no stack, so keep the original one.
   if (stack !== undefined) error.stack = fromProgram.includes("\n    at ") ? fromProgram : stack;
   return error;
