@@ -62,13 +62,8 @@ export class ForwardedBatch implements LeaderOperation<Reply> {
     this.#bodies = splitBatch(call.body) ?? [];
     this.#senders = senders;
     this.#signal = signal;
-    this.#first =
-      senders[
-        Math.max(
-          0,
-          this.#bodies.findIndex(({ length }) => length > 0),
-        )
-      ] ?? anonymous;
+    const firstAt = this.#bodies.findIndex(({ length }) => length > 0);
+    this.#first = senders[Math.max(0, firstAt)] ?? anonymous;
   }
 
   async here(): Promise<Attempt<Reply>> {

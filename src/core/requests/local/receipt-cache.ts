@@ -115,7 +115,9 @@ export class ReceiptCache {
       if (isInherited && links === linksMax) this.#evict(Number.NEGATIVE_INFINITY, link.position);
       trimmedIndex = Math.max(trimmedIndex, this.#lastLoss(source, endIndex));
       if (!isInherited || links === linksMax) break;
-      [source, end, endIndex] = [original, link.position, link.index];
+      source = original;
+      end = link.position;
+      endIndex = link.index;
     }
     return { record: undefined, forgottenIndex: Math.max(trimmedIndex, this.forgottenIndex) };
   }

@@ -20,7 +20,7 @@ export class PostponedReads {
   readonly #large = new WeakSet<ReadJob>();
   /** The database and SQL of reads that have outlasted their trial. */
   readonly #slowSql = new WeakMap<ReadJob, string>();
-  /** The same of the read that was preempted last. */
+  /** The database and SQL of the read that was preempted last. */
   #longSql = "";
   #guessesLeft = 0;
 
