@@ -98,6 +98,8 @@ export interface CopyStatus {
   readonly ageMs: number | null;
   /** Whether the node is in contact with a leader, which writes need. */
   readonly hasLeader: boolean;
+  /** Why a read replica gets no updates, if that needs an operator. It is absent during an ordinary outage. */
+  readonly problem?: string;
 }
 
 /** Returns current credentials. It is called again before a JSON Web Token expires, and after a node has refused them. */

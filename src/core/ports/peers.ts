@@ -45,6 +45,8 @@ export interface PeerSocket {
   readonly unsentBytes: number;
   /** True for a stream inside a tunnel, which detects a dead peer for all of its streams. */
   readonly isTunneled?: boolean;
+  /** True once a dial has completed its TLS handshake. */
+  readonly isSecured?: boolean;
   /** Returns null unless the connection is open and the other side has a certificate. Absent if the port has no TLS. */
   certificate?(): PeerCertificate | null;
   /** Sends bytes, which belong to the socket from then on. Does nothing after the connection has ended. */

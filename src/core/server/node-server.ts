@@ -225,9 +225,9 @@ export class NodeServer {
   readonly restoring = (): Promise<void> | null => this.#backups.repeatedRestore;
 
   /** How old this node's data is, and whether it has a leader. Null unless the node is open. */
-  readonly copyStatus = (): { readonly ageMs: number | null; readonly hasLeader: boolean } | null => {
+  readonly copyStatus = (): NodeHost["copy"]["status"] | null => {
     const host = this.#host;
-    return host?.isOpen === true ? { ageMs: host.copy.ageMs, hasLeader: host.cluster.leader !== null } : null;
+    return host?.isOpen === true ? host.copy.status : null;
   };
 
   /** Direct reads for the embedded library. Available after `start`. */

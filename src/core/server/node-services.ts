@@ -173,6 +173,7 @@ export class NodeServices {
     const node = {
       cluster: host.cluster,
       network: host.network,
+      copy: host.copy,
       nonce: identity.nonce,
       credentials,
       joinAddresses,

@@ -197,7 +197,8 @@ export class HttpTransport implements Transport {
         ? failure("UNAUTHORIZED", "copyStatus needs the permission status")
         : failure(refusalCode(response.status, response.message), response.message.trim());
     const { raft, ready } = Object(response.result);
-    return { ageMs: raft?.copy_age_ms ?? null, hasLeader: ready === true };
+    const problem = raft?.copy_problem;
+    return { ageMs: raft?.copy_age_ms ?? null, hasLeader: ready === true, ...(problem && { problem }) };
   }
 
   #sendPlain(path: string, init: RequestInit = {}): Promise<ImportResponse> {

@@ -22,6 +22,8 @@ interface CopyOwner {
 type CopyPorts = Pick<RuntimePorts, "clock" | "timers">;
 
 export class LocalCopy {
+  /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
+  problem: string | null = null;
   readonly #owner: CopyOwner;
   readonly #ports: CopyPorts;
   /** When the copy was last known to be current, by both clocks. Null if that is unknown. */
@@ -33,7 +35,10 @@ export class LocalCopy {
   constructor(owner: CopyOwner, ports: CopyPorts) {
     this.#owner = owner;
     this.#ports = ports;
-    owner.cluster.watch(() => this.#changed());
+    owner.cluster.watch(() => {
+      if (owner.cluster.leader !== null) this.problem = null;
+      this.#changed();
+    });
   }
 
   /** Time since this node last had everything that its leader had committed, or null if that is unknown. */
@@ -43,6 +48,11 @@ export class LocalCopy {
     const { clock } = this.#ports;
     // The monotonic clock stands still while the machine sleeps, and the other one can be set back.
     return Math.ceil(Math.max(clock.monotonicMs() - this.#current.monotonicMs, clock.nowMs() - this.#current.unixMs));
+  }
+
+  get status(): { readonly ageMs: number | null; readonly hasLeader: boolean; readonly problem?: string } {
+    const { ageMs, problem } = this;
+    return { ageMs, hasLeader: this.#owner.cluster.leader !== null, ...(problem !== null && { problem }) };
   }
 
   recovered(mark: CommitMark | null): void {

@@ -126,7 +126,7 @@ export class Formation {
     const { cluster } = this.#node;
     if (this.#config.isOutboundOnly) void new OutboundReplica(this.#joining).run();
     const { hasCopy } = this;
-    const end = await this.#form(formationPlan(this.#config, cluster.id, cluster.configuration));
+    const end = this.#keepCopy(await this.#form(formationPlan(this.#config, cluster.id, cluster.configuration)));
     // A member loses nothing if it is stopped before it has reached its cluster again.
     if (hasCopy && this.#signal.aborted) return formed;
     const isElsewhere = cluster.own === null || cluster.configuration.members.length > 1;
@@ -137,6 +137,13 @@ export class Formation {
     }
     // The node joined just before the shutdown and only missed the reply, so it does have a cluster to leave.
     return this.#signal.aborted && cluster.own !== null && cluster.leader !== null ? formed : end;
+  }
+
+  /** A read replica's copy stays readable whatever answers at its cluster's addresses, and its cluster may yet come back. */
+  #keepCopy(end: FormationOutcome): FormationOutcome {
+    if (end.type === "formed" || this.#signal.aborted || !this.#joining.isReplicaWithCopy) return end;
+    this.#joining.reportProblem(this.#joining.refusal ?? this.#node.copy.problem ?? end.reason);
+    return formed;
   }
 
   async #form(plan: FormationPlan): Promise<FormationOutcome> {
@@ -252,7 +259,8 @@ export class Formation {
   #goOnAsMember(): boolean {
     const isMember = this.#joining.member?.address === this.#joining.self.address;
     if (isMember) this.#joining.log("this node is a member of its cluster already, and waits for a leader");
-    const mayBeNeeded = !isMember && !this.#joining.wasRefused && this.#node.cluster.configuration.members.length > 0;
+    const mayBeNeeded =
+      !isMember && this.#joining.refusal === null && this.#node.cluster.configuration.members.length > 0;
     if (mayBeNeeded)
       this.#joining.log("this node's cluster may need its vote, so it waits for a leader and joins then");
     return isMember || mayBeNeeded;

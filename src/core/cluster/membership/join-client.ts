@@ -14,6 +14,7 @@ import { tunnelSupportError } from "./tunnel-support.ts";
 export interface FormingNode {
   readonly cluster: ClusterState;
   readonly network: Pick<PeerNetwork, "call" | "claim" | "dialMembers" | "keepTunnels" | "memberAddress">;
+  readonly copy: { problem: string | null };
   /** ID of this node's data directory. */
   readonly nonce: string;
   readonly credentials: Pick<NodeCredentials, "own">;
@@ -62,8 +63,8 @@ export class JoinClient {
   readonly node: FormingNode;
   readonly config: Config;
   readonly signal: AbortSignal;
-  /** Whether a node refused the latest round of joins, as opposed to being unreachable or leaderless. */
-  wasRefused = false;
+  /** Why a node refused the latest round of joins. Null if all were unreachable or leaderless. */
+  refusal: string | null = null;
   readonly #ports: FormationPorts;
   /** Number of joins that a leader has accepted since this node last heard from one. */
   #unheardJoins = 0;
@@ -93,6 +94,18 @@ export class JoinClient {
     return this.node.cluster.configurationIndex > this.node.commitIndex() ? null : this.member;
   }
 
+  get isReplicaWithCopy(): boolean {
+    return this.member?.voter === false && this.node.commitIndex() > 0;
+  }
+
+  /** Tells the operator why a read replica gets no updates. Only the first reason of an outage is logged, because they may alternate. */
+  reportProblem(problem: string): void {
+    const { cluster, copy } = this.node;
+    if (!this.isReplicaWithCopy || cluster.leader !== null) return;
+    if (copy.problem === null) this.log(`warning: this node serves its last copy, and gets no updates: ${problem}`);
+    copy.problem = problem;
+  }
+
   /** Whether `-join` or discovery is configured. */
   get hasAddresses(): boolean {
     return this.config.join.length > 0 || this.config.discovery !== null;
@@ -104,7 +117,7 @@ export class JoinClient {
     await joinAddresses.update();
     const others = joinAddresses.known.filter((address) => address !== this.self.address);
     let foreign = 0;
-    this.wasRefused = false;
+    this.refusal = null;
     for (const address of others) {
       if (isDone?.()) break;
       const fault = await this.joinThrough(address);
@@ -115,7 +128,7 @@ export class JoinClient {
       }
       if (fault.code === "other-protocol") return { type: "failed", reason: `join address ${fault.reason}` };
       if (fault.code === "other-cluster") foreign++;
-      this.wasRefused ||= fault.isRefusal === true;
+      if (fault.isRefusal === true) this.refusal = fault.reason;
       if (isLogged) this.log(`failed to join via node at ${address}: ${fault.reason}${this.#hintFor(fault)}`);
     }
     if (foreign > 0 && foreign === others.length)
@@ -158,14 +171,17 @@ export class JoinClient {
     return isElsewhere ? { reason: "max redirects exceeded" } : faultOf(result);
   }
 
-  call<N extends CallName>(
+  async call<N extends CallName>(
     address: string,
     name: N,
     args: CallArguments[N],
     timeoutMs: number,
     authorization = this.node.credentials.own,
   ): Promise<CallResult<N>> {
-    return this.node.network.call(address, name, args, { timeoutMs, authorization, signal: this.signal });
+    const result = await this.node.network.call(address, name, args, { timeoutMs, authorization, signal: this.signal });
+    const problem = result.type === "unsent" ? problemOf(address, faultOf(result)) : null;
+    if (problem !== null) this.reportProblem(problem);
+    return result;
   }
 
   /** Sleeps, waking early on shutdown. */
@@ -219,6 +235,15 @@ export function faultOf<N extends CallName>(result: Exclude<CallResult<N>, { typ
     case "outdated":
       return { reason: error.type, code: error.type, isRefusal: true };
   }
+}
+
+/** Describes a failure to connect that waiting won't cure. Returns null for an ordinary outage. */
+function problemOf(address: string, { code, reason }: CallFault): string | null {
+  if (code === "other-cluster")
+    return `${reason}: if that one has replaced this node's cluster, as after a restore, join it with an empty data directory`;
+  if (code === "untrusted")
+    return `no secure connection to ${address} (${reason}): check this node's -cluster-key or certificates, and its clock`;
+  return code === "other-protocol" ? reason : null;
 }
 
 /** For a node without credentials. Node's TLS server sends no alert to a client without TLS, and only closes or resets the connection. */

@@ -79,14 +79,24 @@ export class OwnMembership {
       await this.#joining.pauseWithLeader(probePauseMs);
       if (this.#joining.signal.aborted) return void unwatch();
       if (cluster.leader !== null) isTold = false;
-      else if (isToJoin) await this.#joining.tryAddresses(false);
+      else if (isToJoin) await this.#rejoin();
       else if (cluster.own !== null && !isTold && (await this.#isRemoved())) {
         isTold = true;
-        this.#joining.log(
-          "this node has been removed from its cluster: stop it, or start it with -join to bring it back",
-        );
+        this.#tellRemoved();
       }
     }
+  }
+
+  #tellRemoved(): void {
+    const text = "this node has been removed from its cluster: stop it, or start it with -join to bring it back";
+    this.#joining.reportProblem(text);
+    this.#joining.log(text);
+  }
+
+  /** Joins again. A replica that is refused, for example because its place has been taken, goes on with its copy. */
+  async #rejoin(): Promise<void> {
+    await this.#joining.tryAddresses(false);
+    if (this.#joining.refusal !== null) this.#joining.reportProblem(this.#joining.refusal);
   }
 
   /** Asks the `-join` nodes whether they belong to a cluster without this node, which they can tell without a leader. */

@@ -21,8 +21,11 @@ import {
   releaseIn,
 } from "../wire/mod.ts";
 
-/** Failures that callers act on. `no-listener` means "connection refused": the host is up, but nothing listens on the port. */
-export type ConnectionFault = ReasonCode | "other-protocol" | "no-listener";
+/**
+ * Failures that callers act on. `no-listener` means "connection refused": the host is up, but nothing listens on the port. `untrusted`
+ * means that one side seems to have rejected the other's certificate.
+ */
+export type ConnectionFault = ReasonCode | "other-protocol" | "no-listener" | "untrusted";
 
 const protocolTexts = {
   http: "appears to be serving HTTP when it should be Raft",

@@ -13,6 +13,7 @@ type DialPorts = Pick<RuntimePorts, "peers" | "timers">;
 
 /** Like `Peers.dial`, except that the socket can't be used before it has opened. */
 export class HedgedDial implements PeerSocket {
+  isSecured = false;
   readonly #ports: DialPorts;
   readonly #options: PeerDialOptions;
   readonly #events: DialEvents;
@@ -56,6 +57,7 @@ export class HedgedDial implements PeerSocket {
       opened: () => {
         if (!this.#attempts.has(number)) return;
         this.#choose(number);
+        this.isSecured = this.#options.tls !== null;
         this.#events.opened();
       },
       received: (bytes) => this.#events.received(bytes),

@@ -280,8 +280,14 @@ export class PeerConnection implements PeerSocketEvents {
   }
 
   closed(reason: string | null, isRefused = false): void {
-    const fault = isRefused ? "no-listener" : undefined;
+    const fault = isRefused ? "no-listener" : this.#trustFault(reason);
     this.end(this.#refusal ?? { reason: reason ?? "the connection was closed by the other side", type: "lost", fault });
+  }
+
+  /** With TLS 1.3, the dialler's handshake is complete before the acceptor checks its certificate, and a rejection may be a mere hang-up. */
+  #trustFault(reason: string | null): "untrusted" | undefined {
+    if (this.#state !== "handshake") return undefined;
+    return this.#socket?.isSecured === true || /tls: .*certificate|x509: /.test(reason ?? "") ? "untrusted" : undefined;
   }
 
   /** True once nothing can be received or written. */

@@ -87,6 +87,7 @@ function raftReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObjec
       ["LogLevel", config.raftLogLevel],
     ]),
     copy_age_ms: host.copy.ageMs,
+    ...(host.copy.problem !== null && { copy_problem: host.copy.problem }),
     fsm_pending: 0,
     last_contact: lastContact(host),
     last_log_index: lastIndex,

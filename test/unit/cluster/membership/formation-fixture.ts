@@ -61,6 +61,7 @@ export class Machine {
   readonly cluster: ClusterState;
   readonly network: PeerNetwork;
   readonly formation: Formation;
+  readonly copy: { problem: string | null } = { problem: null };
   readonly stop = new AbortController();
   readonly output: string[] = [];
   readonly clusterIds: string[] = [];

@@ -107,6 +107,7 @@ test("a removed node logs its removal as soon as it loses its leader", async () 
   r1.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: null, ticking: true });
   await machines.harness.run(100);
   expect(r1.output.at(-1)).toMatch(/^this node has been removed from its cluster/);
+  expect(r1.copy.problem).toBe(r1.output.at(-1));
   r1.stop.abort();
 });
 
