@@ -4,7 +4,13 @@ import type { Config } from "../../config/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { type Configuration, isOtherDataDir, type Member } from "../../consensus/raft/mod.ts";
 import type { CallResult, ConnectionFault, PeerNetwork } from "../../peers/transport/mod.ts";
-import type { CallArguments, CallError, CallName, NodeAddress } from "../../peers/wire/mod.ts";
+import {
+  type CallArguments,
+  type CallError,
+  type CallName,
+  type NodeAddress,
+  rejectionPauseMs,
+} from "../../peers/wire/mod.ts";
 import { type Clock, delay, type Entropy, type Logger, type Timers } from "../../ports/mod.ts";
 import { callLeader } from "../../requests/forwarding/mod.ts";
 import type { ChangeResult, ClusterOutcome } from "../../requests/local/mod.ts";
@@ -47,6 +53,13 @@ type JoinOutcome =
   | { readonly type: "not-joined" }
   | { readonly type: "failed"; readonly reason: string };
 
+/** The latest of `count` rejected connections in a row. Until a monotonic time, calls get its result without another dial. */
+interface Rejection {
+  readonly result: Extract<CallResult<CallName>, { type: "unsent" }>;
+  readonly count: number;
+  readonly untilMs: number;
+}
+
 /**
  * Long, because a new voter gets its reply only once it has caught up with a possibly large database. The leader gives up on a voter that
  * makes no progress, and a dead connection ends the call.
@@ -68,6 +81,8 @@ export class JoinClient {
   readonly #ports: FormationPorts;
   /** Number of joins that a leader has accepted since this node last heard from one. */
   #unheardJoins = 0;
+  /** By address. Only an outbound-only replica with a copy has any, because it keeps trying for ever on a link that may be metered. */
+  readonly #rejections = new Map<string, Rejection>();
 
   constructor(node: FormingNode, config: Config, ports: FormationPorts, signal: AbortSignal) {
     this.self = { id: node.cluster.id, address: config.raftAdvertised.text };
@@ -76,7 +91,9 @@ export class JoinClient {
     this.#ports = ports;
     this.signal = signal;
     node.cluster.watch(() => {
-      if (node.cluster.leader !== null) this.#unheardJoins = 0;
+      if (node.cluster.leader === null) return;
+      this.#unheardJoins = 0;
+      this.#rejections.clear();
     });
   }
 
@@ -162,7 +179,8 @@ export class JoinClient {
     const args = { ...this.self, voter: this.config.voter, dataDirId: this.node.nonce };
     const result = await callLeader({ address: first }, async ({ address }): Promise<CallResult<"join">> => {
       // An older leader would only say that it can't resolve this node's address.
-      const message = this.config.isOutboundOnly ? await tunnelSupportError(this.node.network, [address]) : null;
+      const mustAsk = this.config.isOutboundOnly && !this.#rejections.has(address);
+      const message = mustAsk ? await tunnelSupportError(this.node.network, [address]) : null;
       if (message !== null) return { type: "failed", error: { type: "refused", message } };
       return this.call(address, "join", args, joinTimeoutMs, authorization);
     });
@@ -178,9 +196,19 @@ export class JoinClient {
     timeoutMs: number,
     authorization = this.node.credentials.own,
   ): Promise<CallResult<N>> {
+    const { clock } = this.#ports;
+    const last = this.#rejections.get(address);
+    if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.result;
     const result = await this.node.network.call(address, name, args, { timeoutMs, authorization, signal: this.signal });
-    const problem = result.type === "unsent" ? problemOf(address, faultOf(result)) : null;
-    if (problem !== null) this.reportProblem(problem);
+    this.#rejections.delete(address);
+    if (result.type !== "unsent") return result;
+    const problem = problemOf(address, faultOf(result));
+    if (problem === null) return result;
+    this.reportProblem(problem);
+    if (this.config.isOutboundOnly && this.isReplicaWithCopy) {
+      const count = (last?.count ?? 0) + 1;
+      this.#rejections.set(address, { result, count, untilMs: clock.monotonicMs() + rejectionPauseMs(count) });
+    }
     return result;
   }
 

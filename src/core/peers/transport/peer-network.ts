@@ -284,6 +284,7 @@ export class PeerNetwork {
   secure(tls: PeerTls): void {
     this.#tls = tls;
     this.#listener?.renewTls(tls);
+    this.#tunnels.redial();
   }
 
   /** Ends every connection at once. */

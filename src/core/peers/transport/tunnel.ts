@@ -21,6 +21,8 @@ const checkIntervalMs = 2_500;
 /** The replica pings after 20 s without traffic, because some NATs forget a connection after 30 s. */
 const pingAfterChecks = 8;
 const silentChecksMax = { replica: 12, voter: 18 } as const;
+const displacedText =
+  "another device has connected with a copy of this data directory: give each its own -node-id and an empty data directory";
 
 export interface TunnelOptions {
   readonly side: "replica" | "voter";
@@ -105,6 +107,12 @@ export class Tunnel {
     this.#connection.end({ reason, type: "lost" });
   }
 
+  /** Tells the replica that a newer tunnel has taken this one's place, and closes once that has had time to arrive. Call it after `ended`. */
+  displace(reason: string): void {
+    this.#cancelCheck = this.#options.timers.after(checkIntervalMs, () => this.close(reason));
+    this.#write({ type: "close", stream: 0 });
+  }
+
   /** Returns a protocol error, or null. */
   frame(head: unknown, tail: Uint8Array<ArrayBuffer>): string | null {
     const decoded = decodeTunnelFrame(head);
@@ -120,6 +128,7 @@ export class Tunnel {
         events?.received(tail);
         return null;
       case "close":
+        if (id === 0) this.#connection.end({ reason: displacedText, type: "refused" });
         this.#streams.delete(id);
         events?.closed(null);
         return null;

@@ -49,6 +49,11 @@ export class Tunnels {
     }
   }
 
+  /** Cuts short the pauses between dials, because this node has new certificates. */
+  redial(): void {
+    for (const dialler of this.#diallers.values()) dialler.redial();
+  }
+
   /** Notes that this node calls an address, over a connection of its own. An outbound-only replica then checks its tunnel there too. */
   calling(address: string): void {
     for (const { to } of this.#diallers.values()) if (to.address === address) this.toVoter(to.id)?.pingSoon();
@@ -83,7 +88,10 @@ export class Tunnels {
   readonly opened = (connection: PeerConnection, peer: Peer): Tunnel => {
     for (const older of [...this.#open]) {
       const { id, dataDirId } = older.peer.from;
-      if (id === peer.from.id && dataDirId === peer.from.dataDirId) older.close("it has opened a new connection");
+      if (id !== peer.from.id || dataDirId !== peer.from.dataDirId) continue;
+      const reason = "it has opened a new connection";
+      this.closed(older, reason);
+      older.displace(reason);
     }
     const { timers, accept } = this.#ports;
     const tunnel = new Tunnel(connection, peer, { side: this.#side, timers, accept });

@@ -12,6 +12,9 @@ export const helloBytesMax = 8 * 1024;
 /** Limit for the handshake, from the opening of the connection. */
 export const helloTimeoutMs = 10_000;
 
+/** How long an outbound-only replica waits after so many rejections in a row. They tend to persist, and each costs a TLS handshake. */
+export const rejectionPauseMs = (rejections: number): number => Math.min(2_000 * 2 ** rejections, 120_000);
+
 /**
  * Purpose of a connection. `raft`: the dialler sends Raft's messages. `call`: the dialler makes calls. `tunnel`: the dialler is an
  * outbound-only replica, and the connection carries others in both directions.

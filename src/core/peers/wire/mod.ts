@@ -51,6 +51,7 @@ export {
   type PeerRelease,
   preamble,
   protocolCheckBytes,
+  rejectionPauseMs,
   releaseIn,
 } from "./hello.ts";
 export { type DecodedMessage, decodeMessage, encodeMessage } from "./message-codec.ts";

@@ -4,7 +4,8 @@ import { HeadReader } from "./head-reader.ts";
 
 /**
  * A frame in a tunnel. The payload of `data` continues the stream's bytes. The replica numbers the streams that it opens with odd
- * numbers, and the voter with even ones. `ping` and `pong` concern the whole tunnel, and have the stream 0.
+ * numbers, and the voter with even ones. `ping` and `pong` concern the whole tunnel, and have the stream 0. With `close` for the
+ * stream 0, a voter says that a newer tunnel has displaced this one, which 0.6.0 ignores.
  */
 export interface TunnelFrame {
   readonly type: "open" | "data" | "close" | "ping" | "pong";

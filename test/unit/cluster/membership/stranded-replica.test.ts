@@ -45,3 +45,14 @@ test("an ordinary outage is not reported as a problem", async () => {
   await harness.run(100_000);
   expect([till.end, till.copy.problem]).toEqual([formed, null]);
 });
+
+test("a rejected outbound-only replica dials about once a minute, and gets in when its own hub is back", async () => {
+  const { harness, hub, till } = await stranded(outbound);
+  till.run();
+  await harness.run(3_600_000);
+  expect(till.network.stats.refused).toBeLessThan(70);
+  hub.clusterId = till.clusterId;
+  hub.network.setMembers(till.cluster.configuration.members);
+  await harness.run(121_000);
+  expect(hub.network.tunnelFrom(outboundAddress("till"))).toBeDefined();
+});

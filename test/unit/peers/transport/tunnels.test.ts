@@ -95,6 +95,44 @@ test("a replica loses its tunnel when it is removed, and not at other changes of
   expect(device.log.join()).toContain("no connection to node hub");
 });
 
+test("clones displace each other ever more rarely and say why, and the one that is left gets the tunnel", async () => {
+  const { harness, hub, device } = await connected();
+  const clone = deviceOf(harness, hub, "its-directory");
+  await harness.run(3_600_000);
+  expect(hub.network.stats.accepted).toBeLessThan(45);
+  for (const { log } of [device, clone]) expect(log.join()).toContain("a copy of this data directory");
+  clone.network.close();
+  await harness.run(121_000);
+  expect(hub.network.tunnelFrom(device.address)).toBeDefined();
+});
+
+test("a replica on a link that keeps breaking is back within 4 s each time", async () => {
+  const { harness, hub, device } = await connected();
+  for (let outage = 0; outage < 20; outage++) {
+    harness.pairs[0]?.cut();
+    await harness.run(4_100);
+    expect(hub.network.tunnelFrom(device.address)).toBeDefined();
+  }
+});
+
+test.each([
+  ["tls: failed to verify certificate: x509: certificate signed by unknown authority", 9],
+  ["remote error: tls: bad certificate", 9],
+  // This is how a proxy answers while the voter is down.
+  ["EOF", 153],
+])("a replica whose dials end with %j makes %i in ten minutes", async (reason, expected) => {
+  const { harness, hub } = await connected();
+  let dials = 0;
+  harness.listen(hub.address, () => {
+    dials++;
+    harness.timers.soon(() => harness.pairs[0]?.cut(reason));
+    return { received: () => {}, drained: () => {}, closed: () => {} };
+  });
+  harness.pairs[0]?.cut();
+  await harness.run(600_000);
+  expect(dials).toBe(expected);
+});
+
 test("an idle tunnel stays open with three pings a minute", async () => {
   const { harness, device } = await connected();
   const [pair] = harness.pairs;
