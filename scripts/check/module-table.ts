@@ -283,6 +283,7 @@ export const table: Readonly<Record<string, Module>> = {
       "requests/forwarding",
       "cluster/host",
       "cluster/discovery",
+      "cluster/replication",
       "peers/wire",
     ],
     types: ["config", "auth", "consensus/node", "storage/threads", "peers/transport", "service"],

@@ -13,6 +13,7 @@ import {
 import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
 import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
+import { memberListError } from "../replication/mod.ts";
 import { discardSuperseded, isSuperseded } from "./survivor-copy.ts";
 
 /** An initial member of a cluster. */
@@ -137,6 +138,12 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   const checked = configuration(withOwnAddress(members, id, config.raftAdvertised.text));
   if (!checked.ok) return checked;
   const nonce = stored.value?.nonce ?? makeNonce(ports.entropy);
+  // A new directory must not keep an ID with which no cluster would have room for it.
+  const self = { id, address: config.raftAdvertised.text, voter: true, dataDirId: nonce };
+  const sizeError = memberListError(
+    stored.value === null && peers.value === null ? { members: [self] } : checked.value,
+  );
+  if (sizeError !== null) return failed(sizeError);
   const forced = peers.value === null ? null : checked.value;
   // A single node needs no agreement about the ID.
   const found = stored.value?.cluster ?? (members.length > 0 ? nonce : null);

@@ -13,6 +13,7 @@ import { randomInteger } from "../../ports/mod.ts";
 import type { ClusterOutcome } from "../../requests/local/mod.ts";
 import { registerMs } from "../discovery/mod.ts";
 import { type Founder, foundedClusterId } from "../host/mod.ts";
+import { memberListError } from "../replication/mod.ts";
 import { type FormationPorts, type FormingNode, faultOf, JoinClient } from "./join-client.ts";
 import { voterIsOutbound } from "./join-decision.ts";
 import { OutboundReplica } from "./outbound-replica.ts";
@@ -228,6 +229,8 @@ export class Formation {
       founders.map(({ id, address, nonce }) => ({ id, address, voter: true, dataDirId: nonce })),
     );
     if (!members.ok) return { type: "declined", reason: members.error };
+    const reason = memberListError(members.value);
+    if (reason !== null) return { type: "declined", reason };
     return this.#node.bootstrap(clusterId, members.value);
   }
 
@@ -248,7 +251,9 @@ export class Formation {
       if (this.#signal.aborted) return failed("join operation canceled");
       if (this.#isMember) return formed;
     }
-    return this.#goOnAsMember() ? formed : failed("failed to join cluster: failed to join cluster");
+    const { refusal } = this.#joining;
+    const detail = refusal === null ? "" : `: ${refusal}`;
+    return this.#goOnAsMember() ? formed : failed(`failed to join cluster: failed to join cluster${detail}`);
   }
 
   /**

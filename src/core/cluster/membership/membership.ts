@@ -3,6 +3,7 @@ import { isOnlyVoter, isOtherDataDir, type Member, memberOf } from "../../consen
 import { type Clock, delay, type Peers, type Timers } from "../../ports/mod.ts";
 import type { ChangeResult, LocalOperations, WaitLimit } from "../../requests/local/mod.ts";
 import type { NodeHost, RaftSettings } from "../host/mod.ts";
+import { memberListError } from "../replication/mod.ts";
 import { decideJoin, mayFollow } from "./join-decision.ts";
 import type { JoinGuard } from "./join-guard.ts";
 import { tunnelSupportError, votersToCheck } from "./tunnel-support.ts";
@@ -79,13 +80,13 @@ export class Membership {
         case "refused":
           return decision;
         case "replace": {
-          const end = await this.#local.cluster.change(decision.change, limit);
+          const end = await this.#local.cluster.change(decision.change, limit, memberListError);
           if (end.type !== "done") return end;
           metrics.store.num_removed_before_joins++;
           break;
         }
         case "change": {
-          const end = await this.#local.cluster.change(decision.change, limit);
+          const end = await this.#local.cluster.change(decision.change, limit, memberListError);
           if (end.type === "done") this.#countJoin(known?.address ?? null, joiner.address);
           return end;
         }
@@ -136,7 +137,7 @@ export class Membership {
     if (role !== "leader" || own === null) return { type: "not-leader" };
     const { address, dataDirId } = this.#self;
     if (own.address === address && own.dataDirId !== undefined) return { type: "done" };
-    return this.#local.cluster.change({ type: "put", member: { ...own, address, dataDirId } }, limit);
+    return this.#local.cluster.change({ type: "put", member: { ...own, address, dataDirId } }, limit, memberListError);
   }
 
   /** Counts as rqlite does, which removes a member that has moved before it adds it again. */

@@ -158,12 +158,30 @@ export class OwnMembership {
     const isMoving = (memberOf(node.committedConfiguration(), self.id) ?? self).address !== self.address;
     const isOneOfTwo = cluster.own?.voter === true && votersOf(cluster.configuration).length === 2;
     if (this.#isRecorded && !(hasAddresses && isMoving && isOneOfTwo)) return;
+    let lastRefusal: string | null = null;
     while (!signal.aborted && !isCommitted()) {
-      if (cluster.role === "leader") await node.recordSelf();
-      else if (cluster.leaderMember !== null) await this.#joining.joinThrough(cluster.leaderMember.address);
-      else await this.#announceAddress(isCommitted);
+      const refusal = await this.#record(isCommitted);
+      if (refusal !== null && refusal !== lastRefusal)
+        this.#joining.log(`failed to record this node's address and data directory: ${refusal}`);
+      lastRefusal = refusal;
       if (!isCommitted()) await this.#joining.pause(recordPauseMs);
     }
+  }
+
+  /** Makes one attempt, and returns the reason if the leader has refused it. */
+  async #record(isCommitted: () => boolean): Promise<string | null> {
+    const { node } = this.#joining;
+    const { role, leaderMember } = node.cluster;
+    if (role === "leader") {
+      const end = await node.recordSelf();
+      return end.type === "refused" ? end.reason : null;
+    }
+    if (leaderMember === null) {
+      await this.#announceAddress(isCommitted);
+      return this.#joining.refusal;
+    }
+    const fault = await this.#joining.joinThrough(leaderMember.address);
+    return fault?.isRefusal === true ? fault.reason : null;
   }
 
   /**

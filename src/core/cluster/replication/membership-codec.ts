@@ -1,5 +1,6 @@
 import { done, failed, type LogIndex, nodeId, type Outcome } from "../../base/mod.ts";
 import { type Configuration, configuration, type EntryId, eraOf, type Member } from "../../consensus/raft/mod.ts";
+import { membershipBytesMax } from "../../storage/log/mod.ts";
 
 /** Content of a membership entry: the cluster's ID, and its members from this entry on. */
 interface StoredConfiguration {
@@ -21,6 +22,14 @@ export const supersedes = (entry: EntryId, forced: LogIndex, base: EntryId): boo
 export function encodeConfiguration({ clusterId, configuration }: StoredConfiguration): Uint8Array<ArrayBuffer> {
   const members = configuration.members.map(({ id, address, voter, dataDirId }) => [id, address, voter, dataDirId]);
   return new TextEncoder().encode(JSON.stringify({ version, cluster: clusterId, members }));
+}
+
+/** Returns why these members don't fit into a membership entry, or null if they do. */
+export function memberListError(configuration: Configuration): string | null {
+  // Every cluster's ID has this length.
+  const { length } = encodeConfiguration({ clusterId: "0".repeat(16), configuration });
+  if (length <= membershipBytesMax) return null;
+  return `the member list would take ${length} bytes, but is limited to ${membershipBytesMax}: use fewer nodes, or shorter node IDs and addresses`;
 }
 
 /** Decodes a body that `encodeConfiguration` wrote on any node. */

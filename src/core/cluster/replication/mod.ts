@@ -2,7 +2,7 @@
 
 export type { FullDisk } from "./full-disk.ts";
 export type { LogFeed } from "./log-feed.ts";
-export { decodeConfiguration, supersedes } from "./membership-codec.ts";
+export { decodeConfiguration, memberListError, supersedes } from "./membership-codec.ts";
 export { diskStallMs, NodeDisk } from "./node-disk.ts";
 export { type FileEraser, Replication } from "./replication.ts";
 export type { RowFeed } from "./row-feed.ts";

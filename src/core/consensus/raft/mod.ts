@@ -3,6 +3,7 @@
 export {
   type Configuration,
   type ConfigurationChange,
+  changed,
   configuration,
   type EntryId,
   type EntryRange,

@@ -7,6 +7,15 @@ const nothing = new Uint8Array(0);
 const bigFrameBytes = 16 * 1024;
 const scratchBytesMin = 2 * 1024;
 const scratchBytesMax = 64 * 1024;
+const shortenedLengthMax = 1024 * 1024;
+
+/** Cuts off long texts. Only an error message can outgrow a frame, because it may quote any part of a request or of the data. */
+function shortened(value: HeadValue): HeadValue {
+  if (Array.isArray(value)) return value.map(shortened);
+  return typeof value === "string" && value.length > shortenedLengthMax
+    ? `${value.slice(0, shortenedLengthMax)}…`
+    : value;
+}
 
 /** Collects the frames of one flush. Small frames share a buffer. */
 export class FrameWriter {
@@ -29,7 +38,8 @@ export class FrameWriter {
 
   /** Copies `head` and `tail`. Returns the size of the frame. */
   write(head: HeadValue, tail: Uint8Array = nothing): number {
-    const packed = packHead(head);
+    const whole = packHead(head);
+    const packed = whole.length + tail.length <= frameBytesMax ? whole : packHead(shortened(head));
     const bytes = framePrefixBytes + packed.length + tail.length;
     assert(bytes <= framePrefixBytes + frameBytesMax, "what is sent fits into a frame");
     if (bytes >= bigFrameBytes) {

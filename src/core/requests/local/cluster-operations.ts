@@ -1,6 +1,6 @@
 import { type NodeId, nodeId, type Term } from "../../base/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
-import type { Configuration, ConfigurationChange } from "../../consensus/raft/mod.ts";
+import { type Configuration, type ConfigurationChange, changed } from "../../consensus/raft/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 import type { StepdownCall } from "../../service/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
@@ -25,9 +25,19 @@ export class ClusterOperations {
     this.#transactions = transactions;
   }
 
-  /** Changes the membership if this node leads, waiting for any change in progress. */
-  async change(change: ConfigurationChange, { deadlineMs, signal }: WaitLimit): Promise<ChangeResult> {
+  /**
+   * Changes the membership if this node leads, waiting for any change in progress. `errorOf` may refuse the resulting members. It is asked
+   * before each attempt, because the change that was waited for has altered them.
+   */
+  async change(
+    change: ConfigurationChange,
+    { deadlineMs, signal }: WaitLimit,
+    errorOf: (after: Configuration) => string | null,
+  ): Promise<ChangeResult> {
     for (;;) {
+      const after = changed(this.#host.cluster.configuration, change);
+      const reason = after.ok ? errorOf(after.value) : null;
+      if (reason !== null) return { type: "refused", reason };
       const outcome = membersOutcome(
         await askNode(this.#host, null, ({ id }) => ({ type: "change", request: id, change }), clusterOutcome),
       );
@@ -39,7 +49,7 @@ export class ClusterOperations {
   }
 
   remove(id: NodeId, limit: WaitLimit): Promise<ChangeResult> {
-    return this.change({ type: "remove", id }, limit);
+    return this.change({ type: "remove", id }, limit, () => null);
   }
 
   /**

@@ -164,3 +164,17 @@ describe("peers.json", () => {
     expect(files.exists(peers)).toBe(true);
   });
 });
+
+test("a node ID, address or peers.json that overflows the member list is refused, and isn't remembered", () => {
+  const files = new FaultyFiles();
+  const refused = { ok: false, error: expect.stringContaining("is limited to 3584") };
+  const long = "é".repeat(1_800);
+  expect(open(files, "-node-id", long)).toEqual(refused);
+  expect(open(files, "-node-id", "n1", "-raft-adv-addr", `${long}:1`)).toEqual(refused);
+  opened(files, "-node-id", "n1");
+  const peers = Array.from({ length: 200 }, (_, nth) => ({ id: `n${nth}`, address: `n${nth}:4002` }));
+  put(files, "/data/raft/peers.json", JSON.stringify(peers));
+  expect(open(files, "-node-id", "n1")).toEqual(refused);
+  files.remove("/data/raft/peers.json");
+  expect(members(files, "-node-id", "n1")).toEqual([]);
+});

@@ -402,3 +402,22 @@ describe("bootstrapping with -bootstrap-expect", () => {
     expect(n2.end).toEqual({ type: "failed", reason: "boot canceled" });
   });
 });
+
+test.each(["-join n1:4002,n2:4002", "-disco-mode dns"])(
+  "founders that overflow the member list say so, and found nothing (%s)",
+  async (flags) => {
+    const machines = new Machines();
+    machines.listed.push("n1:4002", "n2:4002");
+    for (const name of ["n1", "n2"])
+      await machines.add(
+        name,
+        `-node-id ${name.repeat(500)} -bootstrap-expect 2 -bootstrap-expect-timeout 20s ${flags}`,
+      );
+    for (const node of machines.nodes.values()) node.run();
+    await machines.harness.run(21_000);
+    for (const { clusterIds, output, end } of machines.nodes.values()) {
+      expect([clusterIds, end?.type]).toEqual([[], "failed"]);
+      expect(output.join()).toContain("cluster bootstrap failed: the member list would take");
+    }
+  },
+);

@@ -151,3 +151,9 @@ test("the frame writer packs small frames into one buffer, and gives a large fra
   writer.write([3]);
   expect(writer.take().map(({ length }) => length > 1000)).toEqual([false, true, false]);
 });
+
+test("an error message that is too long for a frame is cut off", () => {
+  const bytes = written([[[7, ["refused", "x".repeat(frameBytesMax)]], new Uint8Array(0)]]);
+  const [frame] = readAll(new FrameReader(hasher, frameBytesMax), [bytes]);
+  expect(frame?.head).toEqual([7, ["refused", `${"x".repeat(1024 * 1024)}…`]]);
+});
