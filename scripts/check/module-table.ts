@@ -526,7 +526,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "ports", "auth", "sql/words", "tabular/writing", "client/protocol", "sql/statistics"],
     types: ["config", "client", "service"],
   },
-  "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2"] },
+  "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2", "web-socket-library"] },
   "runtime/http": {
     modules: ["base", "base/streams", "ports", "server/guard", "runtime/shared"],
     packages: ["@hono/node-server", "web-socket-library"],

@@ -1,5 +1,5 @@
 import { andThen, codeOf, messageOf, type ProcessMemory } from "../base/mod.ts";
-import type { ServerTls } from "./peers.ts";
+import type { AcceptGuest, ServerTls } from "./peers.ts";
 
 export interface ConnectionInfo {
   /**
@@ -89,6 +89,8 @@ export interface HttpServerOptions extends ClientLimits {
   /** Null: plain HTTP. */
   readonly https: HttpsOptions | null;
   readonly webSockets: WebSocketApp;
+  /** Gets the WebSockets for which `webSockets` has chosen `guestSubprotocol`. A closing server ends them at once. */
+  readonly acceptGuest: AcceptGuest;
 }
 
 export interface HttpsOptions {

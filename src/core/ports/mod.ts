@@ -66,17 +66,22 @@ export {
   webSocketRefusal,
 } from "./http-server.ts";
 export type { Logger } from "./logger.ts";
-export type {
-  ClientTls,
-  PeerCertificate,
-  PeerDialOptions,
-  PeerListener,
-  PeerListenOptions,
-  PeerSocket,
-  PeerSocketEvents,
-  Peers,
-  PeerTls,
-  ServerTls,
+export {
+  type AcceptGuest,
+  type ClientTls,
+  type DialHub,
+  guestMessageBytesMax,
+  guestSubprotocol,
+  type HubDialOptions,
+  type PeerCertificate,
+  type PeerDialOptions,
+  type PeerListener,
+  type PeerListenOptions,
+  type PeerSocket,
+  type PeerSocketEvents,
+  type Peers,
+  type PeerTls,
+  type ServerTls,
 } from "./peers.ts";
 export {
   dirInUse,

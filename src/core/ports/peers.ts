@@ -115,3 +115,29 @@ export interface Peers {
   /** Resolves to the addresses of a host. Rejects with `lookup HOST: no such host`. */
   resolve(host: string): Promise<readonly string[]>;
 }
+
+/** The subprotocol of the WebSocket between a guest and its hub. Its binary messages form one stream of bytes. */
+export const guestSubprotocol = "quolite-replica";
+/** A longer message ends the connection. */
+export const guestMessageBytesMax = 64 * 1024;
+
+export interface HubDialOptions {
+  /** `ws://…`, or `wss://…`, for which `HTTPS_PROXY` and `NO_PROXY` apply. */
+  readonly url: string;
+  /** The authorities that the hub's certificate is checked against, in PEM; null: the system's. */
+  readonly authorities: string | null;
+  /** The time until the WebSocket must be open. */
+  readonly timeoutMs: number;
+}
+
+/**
+ * Connects a guest to its hub, like `Peers.dial`. The reason of a failure starts with `dial tcp` exactly if nothing was reached. Events are
+ * never called synchronously.
+ */
+export type DialHub = (options: HubDialOptions, events: PeerSocketEvents & { opened(): void }) => PeerSocket;
+
+/**
+ * Takes a guest's connection, and returns the receiver of its events. Behind a proxy, `remoteAddress` is `CLIENT via PROXY`, where the
+ * first part is only a claim. The socket has no timeout, so the receiver must close it if the guest is silent.
+ */
+export type AcceptGuest = (socket: PeerSocket) => PeerSocketEvents;

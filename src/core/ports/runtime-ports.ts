@@ -4,7 +4,7 @@ import type { Dns } from "./dns.ts";
 import type { Files } from "./files.ts";
 import type { HttpClient } from "./http-client.ts";
 import type { ServeHttp } from "./http-server.ts";
-import type { Peers } from "./peers.ts";
+import type { DialHub, Peers } from "./peers.ts";
 import type { Process } from "./process.ts";
 import type { Profiler } from "./profiler.ts";
 import type { Sftp } from "./sftp.ts";
@@ -25,6 +25,7 @@ export interface RuntimePorts {
   readonly httpClient: HttpClient;
   readonly sftp: Sftp;
   readonly peers: Peers;
+  readonly dialHub: DialHub;
   readonly compression: Compression;
   readonly dns: Dns;
   readonly profiler: Profiler;

@@ -15,7 +15,7 @@ import {
 } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, isUnspecifiedIp } from "../config/mod.ts";
-import type { HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
+import type { AcceptGuest, HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
@@ -68,6 +68,8 @@ export interface HttpApiOptions {
   readonly credentials: NodeCredentials;
   readonly keys: ClusterKeys | null;
   readonly monitoring: Monitoring;
+  /** Always called on the main thread. */
+  readonly acceptGuest: AcceptGuest;
   /** Returns null while the node refuses clients. */
   host(): NodeHost | null;
   /** A request handler has thrown. */
@@ -81,6 +83,8 @@ export interface ClientListener {
   readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls" | "settingsChanged"> | null;
   /** For example `127.0.0.1:4001`. */
   readonly boundAddress: string;
+  /** The most client connections, including those of guests, that the flag and the limit on open files allow. */
+  readonly connectionsMax: number;
 }
 
 export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
@@ -170,7 +174,12 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
     if (started?.ok === false)
       options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${started.error}`);
     secured?.watch((renewed) => server.renewTls(renewed));
-    return done({ server, threads, boundAddress: boundAddress(httpAddress, server.port) });
+    return done({
+      server,
+      threads,
+      boundAddress: boundAddress(httpAddress, server.port),
+      connectionsMax: settings.connectionsMax,
+    });
   } catch (error) {
     const { process: system } = ports;
     return failed(`failed to start HTTP server: ${listenError(error, "-http-addr", system.os)}`);
@@ -197,6 +206,7 @@ function serveOnMain(
     https,
     processMemory: processMemory(options),
     webSockets: guard?.aroundSockets(app.webSockets) ?? app.webSockets,
+    acceptGuest: options.acceptGuest,
   });
 }
 

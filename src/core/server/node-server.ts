@@ -389,6 +389,10 @@ export class NodeServer {
       monitoring: this.#monitoring,
       host: () => this.#clientService.openHost,
       failed: (error) => this.#handlerFailed(error),
+      acceptGuest: (socket) => {
+        socket.close();
+        return { received: () => undefined, drained: () => undefined, closed: () => undefined };
+      },
     };
     if (this.#closedPorts.includes("http")) return null;
     // Loaded lazily, because an embedded database needs no HTTP.

@@ -1,11 +1,20 @@
-import type { RuntimePorts, Timers, WorkerEvents, WorkerHandle, WorkerRole, Workers } from "../ports/mod.ts";
+import type {
+  DialHub,
+  PeerSocket,
+  RuntimePorts,
+  Timers,
+  WorkerEvents,
+  WorkerHandle,
+  WorkerRole,
+  Workers,
+} from "../ports/mod.ts";
 import { OwnedFiles } from "./owned-files.ts";
 
 /** Bun can't terminate a thread during a long SQLite call. The thread then exits when the call returns, or with the process. */
 const threadEndMsMax = 2_000;
 
 /**
- * Wraps the runtime's ports to track one node's resources. `release` frees all timers, threads and files that the node has left behind, so
+ * Wraps the runtime's ports to track one node's resources. `release` frees all timers, threads, files and hub connections that the node has left behind, so
  * that the process can carry on without it or exit naturally.
  */
 export class OwnedPorts {
@@ -15,6 +24,7 @@ export class OwnedPorts {
   readonly #timers = new Set<() => void>();
   /** Each with a promise of its exit. */
   readonly #threads = new Map<WorkerHandle, Promise<void>>();
+  readonly #hubSockets = new Set<PeerSocket>();
   readonly #files: OwnedFiles;
   #isReleased = false;
 
@@ -26,7 +36,7 @@ export class OwnedPorts {
     const workers: Workers = { start: (role, data, events) => this.#startThread(role, data, events) };
     this.#runtime = runtime;
     this.#files = new OwnedFiles(runtime.files);
-    this.ports = { ...runtime, timers, workers, files: this.#files };
+    this.ports = { ...runtime, timers, workers, files: this.#files, dialHub: this.#dialHub };
   }
 
   /**
@@ -37,6 +47,7 @@ export class OwnedPorts {
     this.#isReleased = true;
     for (const cancel of this.#timers) cancel();
     for (const thread of this.#threads.keys()) thread.terminate();
+    for (const socket of this.#hubSockets) socket.close();
     this.#files.release();
     const ended = Promise.all(this.#threads.values()).then(unlock);
     const { promise: timeUp, resolve } = Promise.withResolvers<void>();
@@ -57,6 +68,21 @@ export class OwnedPorts {
     this.#timers.add(cancel);
     return cancel;
   }
+
+  readonly #dialHub: DialHub = (options, events) => {
+    const socket = this.#runtime.dialHub(options, {
+      opened: () => events.opened(),
+      received: (bytes) => events.received(bytes),
+      drained: () => events.drained(),
+      closed: (reason, isRefused) => {
+        this.#hubSockets.delete(socket);
+        events.closed(reason, isRefused);
+      },
+    });
+    this.#hubSockets.add(socket);
+    if (this.#isReleased) socket.close();
+    return socket;
+  };
 
   #startThread(role: WorkerRole, data: unknown, events: WorkerEvents): WorkerHandle {
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -54,7 +54,7 @@ export const serveHttp: ServeHttp = async (served, options) => {
   );
   const app = new DrainingApp(served);
   const guard = new ConnectionGuard(options, timers);
-  const webSockets = new WebSockets(options.webSockets);
+  const webSockets = new WebSockets(options);
   let isListening = true;
 
   function respond(request: Request, connection: Connection): Response | Promise<Response> {

@@ -81,7 +81,7 @@ export class Http1Server {
     server.on("connect", (_, stream) =>
       guard.broken(connectionOf(stream).socket, "405 Method Not Allowed", "this is a database, not a proxy"),
     );
-    this.#webSockets = new WebSockets(options.webSockets);
+    this.#webSockets = new WebSockets(options);
     const upgrades = new WebSocketUpgrades(this.#webSockets);
     server.on("upgrade", (incoming, stream, head) => {
       const connection = connectionOf(stream);

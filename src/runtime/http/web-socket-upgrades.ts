@@ -1,13 +1,13 @@
-/// <reference path="./ws.d.ts" />
+/// <reference path="../shared/ws.d.ts" />
 import { Buffer } from "node:buffer";
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers";
 import type { WebSocket, WebSocketServer } from "web-socket-library";
-import { type HttpRequest, type WebSocketMessage, webSocketRefusal } from "../../core/ports/mod.ts";
+import { guestSubprotocol, type HttpRequest, type WebSocketMessage, webSocketRefusal } from "../../core/ports/mod.ts";
 import { refusalText } from "../../core/server/guard/mod.ts";
-import { timers } from "../shared/mod.ts";
-import type { OpenWebSocket, WebSockets } from "./web-sockets.ts";
+import { importWebSocketStream, timers } from "../shared/mod.ts";
+import { guestAddress, type OpenWebSocket, type WebSockets } from "./web-sockets.ts";
 
 /** The interval between pings. A client that hasn't replied to the previous one is considered gone. */
 const pingMs = 30_000;
@@ -26,6 +26,7 @@ export class WebSocketUpgrades {
   readonly #sockets: WebSockets;
   /** The package ws is loaded for the first client. */
   #server: Promise<WebSocketServer> | null = null;
+  #guestServer: WebSocketServer | null = null;
 
   constructor(sockets: WebSockets) {
     this.#sockets = sockets;
@@ -34,7 +35,9 @@ export class WebSocketUpgrades {
   /** `head` holds the bytes that have already arrived after the request. */
   async upgrade(request: IncomingMessage, socket: Duplex, head: Buffer, remoteAddress: string): Promise<void> {
     socket.on("error", () => undefined);
-    if (this.#sockets.app.subprotocolFor(headersOf(request)) === null) {
+    const subprotocol = this.#sockets.app.subprotocolFor(headersOf(request));
+    if (subprotocol === guestSubprotocol) return this.#upgradeGuest(request, socket, head, remoteAddress);
+    if (subprotocol === null) {
       socket.end(refusalText("400 Bad Request", webSocketRefusal));
       return;
     }
@@ -45,6 +48,20 @@ export class WebSocketUpgrades {
     const url = this.#sockets.app.urlOf?.(given, headersOf(request)) ?? given;
     if (!socket.destroyed)
       server.handleUpgrade(request, socket, head, (opened) => this.#opened(opened, socket, url, remoteAddress));
+  }
+
+  async #upgradeGuest(request: IncomingMessage, socket: Duplex, head: Buffer, remoteAddress: string): Promise<void> {
+    const { WebSocketServer } = await import("web-socket-library");
+    const { streamOptions, WebSocketStream } = await importWebSocketStream();
+    this.#guestServer ??= new WebSocketServer({
+      ...streamOptions,
+      noServer: true,
+      clientTracking: false,
+      handleProtocols: () => guestSubprotocol,
+    });
+    this.#guestServer.handleUpgrade(request, socket, head, (opened) =>
+      this.#sockets.addGuest(new WebSocketStream(opened), guestAddress(remoteAddress, headersOf(request))),
+    );
   }
 
   async #open(): Promise<WebSocketServer> {

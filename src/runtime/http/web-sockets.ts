@@ -1,5 +1,14 @@
-import type { WebSocketApp, WebSocketListener, WebSocketMessage, WebSocketPeer } from "../../core/ports/mod.ts";
-import { timers } from "../shared/mod.ts";
+import type {
+  AcceptGuest,
+  HttpRequest,
+  HttpServerOptions,
+  PeerSocket,
+  WebSocketApp,
+  WebSocketListener,
+  WebSocketMessage,
+  WebSocketPeer,
+} from "../../core/ports/mod.ts";
+import { type ByteStream, NetPeerSocket, net, timers, unmapped } from "../shared/mod.ts";
 
 /** A WebSocket of the package ws, or of an old Deno. */
 export interface WebSocketTransport {
@@ -98,10 +107,13 @@ export class OpenWebSocket implements WebSocketPeer {
 export class WebSockets {
   readonly app: WebSocketApp;
   readonly #open = new Set<OpenWebSocket>();
+  readonly #acceptGuest: AcceptGuest;
+  readonly #guests = new Set<PeerSocket>();
   #isLeaving = false;
 
-  constructor(app: WebSocketApp) {
-    this.app = app;
+  constructor({ webSockets, acceptGuest }: HttpServerOptions) {
+    this.app = webSockets;
+    this.#acceptGuest = acceptGuest;
   }
 
   /** Counts the WebSockets that are open, or still wait for the client's close frame. */
@@ -116,13 +128,31 @@ export class WebSockets {
     return socket;
   }
 
-  /** Asks the app to close each WebSocket as soon as its work is done. */
+  addGuest(stream: ByteStream, remoteAddress: string): void {
+    const socket = new NetPeerSocket({}, remoteAddress);
+    socket.attachWebSocket(stream);
+    this.#guests.add(socket);
+    stream.on("close", () => this.#guests.delete(socket));
+    if (this.#isLeaving) socket.close();
+    else socket.setEvents(this.#acceptGuest(socket));
+  }
+
+  /** Disconnects the guests, and asks the app to close each other WebSocket as soon as its work is done. */
   leave(): void {
     this.#isLeaving = true;
+    for (const socket of this.#guests) socket.close();
     for (const socket of [...this.#open]) socket.leave();
   }
 
   terminate(): void {
     for (const socket of [...this.#open]) socket.terminate();
   }
+}
+
+/** Returns `PEER`, or `CLIENT via PEER` if a proxy has named its client. */
+export function guestAddress(remoteAddress: string, headers: HttpRequest["headers"]): string {
+  const peer = unmapped(remoteAddress);
+  const client = headers.get("x-forwarded-for")?.split(",").at(-1)?.trim() ?? "";
+  // The zone of an IPv6 address could be any text.
+  return net().isIP(client) === 0 || client.includes("%") ? peer : `${unmapped(client)} via ${peer}`;
 }

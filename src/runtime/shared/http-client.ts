@@ -21,7 +21,13 @@ const defaultOptions: http.AgentOptions = {
   timeout: 30_000,
   proxyEnv: process.env,
 };
-const defaultTls: ClientTls = { cert: null, key: null, authorities: null, trustsAnyServer: false, serverName: null };
+export const defaultTls: ClientTls = {
+  cert: null,
+  key: null,
+  authorities: null,
+  trustsAnyServer: false,
+  serverName: null,
+};
 
 /** The port `HttpClient` over `node:http` and `node:https`. */
 export class NodeHttpClient implements HttpClient {
@@ -136,7 +142,7 @@ const errorKinds: readonly (readonly [RegExp, HttpClientFault])[] = [
   [/^ERR_(?:INVALID|UNESCAPED|HTTP)_/, "invalid-request"],
 ];
 
-function httpClientError(host: string, port: number, error: unknown): HttpClientError {
+export function httpClientError(host: string, port: number, error: unknown): HttpClientError {
   const code = codeOf(error);
   const kind = errorKinds.find(([pattern]) => pattern.test(code))?.[1] ?? "tls";
   return new HttpClientError(kind, messageFor(kind, host, port, error), { cause: error });

@@ -6,11 +6,14 @@ export { clock, timers } from "./clock.ts";
 export { entropy } from "./entropy.ts";
 export { files, PosixFiles } from "./files.ts";
 export { memoryLimitBytes } from "./memory-limit.ts";
+export { unmapped } from "./network-errors.ts";
+export { type ByteStream, NetPeerSocket } from "./peer-socket.ts";
 export {
   createNetServer,
   createTcpServer,
   listen,
   lookupFirst,
+  net,
   type SocketQuirks,
   setPaused,
   type Tcp,
@@ -20,3 +23,6 @@ export {
 } from "./sockets.ts";
 export { type Collector, createWorkers, Inbox, moduleUrlOf, type StartThread, useCollector } from "./threads.ts";
 export { checkKeyPair, TlsGate } from "./tls.ts";
+
+export const importWebSocketStream = (): Promise<typeof import("./web-socket-stream.ts")> =>
+  import("./web-socket-stream.ts");

@@ -3,9 +3,12 @@ import { isError, codeOf as ownCodeOf } from "../../core/base/mod.ts";
 
 // The error messages of connections. They are Go's, since operators and tools know them from rqlite's logs.
 
+/** Turns an IPv4-mapped IPv6 address into the IPv4 address. */
+export const unmapped = (host: string): string => host.replace(/^::ffff:(?=\d+\.)/, "");
+
 /** Formats an address as Go does: `127.0.0.1:4002`, `[::1]:4002`. */
 export function addressText(host: string | undefined, port: number | undefined): string {
-  const plain = (host ?? "").replace(/^::ffff:(?=\d+\.)/, "");
+  const plain = unmapped(host ?? "");
   return `${plain.includes(":") ? `[${plain}]` : plain}:${port ?? 0}`;
 }
 
@@ -41,6 +44,8 @@ const streamReasons: Readonly<Record<string, readonly [call: string, reason: str
   ENETUNREACH: ["read", "network is unreachable"],
 };
 
+export const webSocketMessage = (error: unknown): string => `WebSocket: ${plainText(error)}`;
+
 export function tlsMessage(error: unknown): string {
   const code = tlsCodeOf(error);
   const verification = verifyReasons[code];
@@ -63,7 +68,7 @@ function tlsCodeOf(error: unknown): string {
 
 const unverified = (reason: string): string => `tls: failed to verify certificate: x509: ${reason}`;
 
-const unknownAuthority = "certificate signed by unknown authority";
+export const unknownAuthority = "certificate signed by unknown authority";
 const expired = "certificate has expired or is not yet valid";
 
 /** The keys are OpenSSL's codes, which all three runtimes use. */

@@ -1,11 +1,16 @@
 import { freeBytes } from "../../core/base/mod.ts";
 import type { PeerCertificate, PeerSocket, PeerSocketEvents } from "../../core/ports/mod.ts";
-import { addressText, brokenMessage } from "./network-errors.ts";
+import { addressText, brokenMessage, webSocketMessage } from "./network-errors.ts";
 import { type SocketQuirks, setPaused, type TcpSocket } from "./sockets.ts";
 import { certificateOf } from "./tls.ts";
 
 /** Buffers of at least this size are freed as soon as they are sent. */
 const freedBytesMin = 16 * 1024;
+
+/** A TCP or TLS socket, or a WebSocket that acts like one. */
+export interface ByteStream extends Pick<TcpSocket, "writableLength" | "pause" | "resume" | "destroy" | "on"> {
+  write(bytes: Uint8Array<ArrayBuffer>, written: (error?: Error | null) => void): unknown;
+}
 
 /** A connection between nodes. It buffers what is sent until `attach` gives it an open socket. */
 export class NetPeerSocket implements PeerSocket {
@@ -13,7 +18,7 @@ export class NetPeerSocket implements PeerSocket {
   readonly #quirks: SocketQuirks;
   readonly #abandoned: () => void;
   #events: PeerSocketEvents | null = null;
-  #socket: TcpSocket | null = null;
+  #socket: ByteStream | null = null;
   #early: Uint8Array<ArrayBuffer>[] = [];
   #earlyBytes = 0;
   #isPaused = false;
@@ -68,16 +73,24 @@ export class NetPeerSocket implements PeerSocket {
   }
 
   attach(socket: TcpSocket): void {
-    this.#socket = socket;
     // A broken socket no longer knows its addresses.
     const route = `${addressText(socket.localAddress, socket.localPort)}->${addressText(socket.remoteAddress, socket.remotePort)}`;
+    this.#attach(socket, (error) => brokenMessage(route, error));
+  }
+
+  attachWebSocket(stream: ByteStream): void {
+    this.#attach(stream, webSocketMessage);
+  }
+
+  #attach(socket: ByteStream, explain: (error: Error) => string): void {
+    this.#socket = socket;
     socket.on("data", (bytes) => {
       if (this.#state !== "open") return;
       // `Buffer` overrides some methods of `Uint8Array`.
       this.#events?.received(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
     });
     socket.on("error", (error) => {
-      this.#reason ??= brokenMessage(route, error);
+      this.#reason ??= explain(error);
     });
     // A half-closed connection is useless.
     socket.on("end", () => socket.destroy());

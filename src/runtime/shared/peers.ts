@@ -1,4 +1,6 @@
+import { messageOf } from "../../core/base/mod.ts";
 import {
+  type DialHub,
   listenOn,
   type PeerDialOptions,
   type PeerListener,
@@ -7,9 +9,10 @@ import {
   type PeerSocketEvents,
   type Peers,
 } from "../../core/ports/mod.ts";
+import { timers } from "./clock.ts";
 import { addressText, lookupMessage } from "./network-errors.ts";
 import { PeerDial } from "./peer-dial.ts";
-import { NetPeerSocket } from "./peer-socket.ts";
+import { type ByteStream, NetPeerSocket } from "./peer-socket.ts";
 import {
   createTcpServer,
   listen,
@@ -76,3 +79,26 @@ export class NetPeers implements Peers {
     }
   }
 }
+
+/** Returns the port `DialHub`, whose code is loaded for the first connection. */
+export const createDialHub =
+  (quirks: SocketQuirks): DialHub =>
+  (options, events) => {
+    const closing = new AbortController();
+    const socket = new NetPeerSocket(quirks, URL.parse(options.url)?.host ?? "", () => {
+      closing.abort();
+      timers.soon(() => socket.end(null));
+    });
+    socket.setEvents(events);
+    const failed = (reason: string, isRefused = false): void => timers.soon(() => socket.end(reason, isRefused));
+    const opened = (stream: ByteStream): void => {
+      socket.attachWebSocket(stream);
+      events.opened();
+    };
+    import("./hub-dial.ts")
+      .then(({ openHubStream }) => {
+        if (!closing.signal.aborted) closing.signal.onabort = openHubStream(quirks, options, { opened, failed });
+      })
+      .catch((error) => failed(messageOf(error)));
+    return socket;
+  };

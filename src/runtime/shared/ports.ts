@@ -11,7 +11,7 @@ import { clock, timers } from "./clock.ts";
 import { compression } from "./compression.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";
-import { NetPeers } from "./peers.ts";
+import { createDialHub, NetPeers } from "./peers.ts";
 import { createProcess, type ProcessQuirks } from "./process.ts";
 import type { SocketQuirks } from "./sockets.ts";
 import { type Collector, createWorkers, type RuntimeWorkers, type StartThread, useCollector } from "./threads.ts";
@@ -45,6 +45,7 @@ export function createPorts(quirks: Quirks): Ports {
   return {
     clock,
     compression,
+    dialHub: createDialHub(sockets),
     dns: {
       addresses: async (host) => (await dns().lookup(host, { all: true })).map(({ address }) => address),
       services: async (name) => (await dns().resolveSrv(name)).map(({ name: host, port }) => ({ host, port })),

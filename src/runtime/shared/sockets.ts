@@ -45,7 +45,7 @@ export interface SocketQuirks {
   /** Whether TLS servers check clients against the runtime's CAs instead of the system's. */
   readonly serversUseRuntimeCas?: true;
   onServer?(server: Server, isTls: boolean): void;
-  onPause?(socket: TcpSocket, isPaused: boolean): void;
+  onPause?(socket: object, isPaused: boolean): void;
   /** Called before the first outgoing HTTP request. */
   onHttpClient?(): void;
   onRequest?(request: ClientRequest, isTls: boolean): void;
@@ -72,7 +72,7 @@ export const createTcpServer = (
   accept: (socket: TcpSocket) => void,
 ): TcpServer => quirks.tcp?.createServer(options, accept) ?? createNetServer(quirks, options, accept);
 
-export function setPaused(quirks: SocketQuirks, socket: TcpSocket, isPaused: boolean): void {
+export function setPaused(quirks: SocketQuirks, socket: Pick<TcpSocket, "pause" | "resume">, isPaused: boolean): void {
   if (isPaused) socket.pause();
   else socket.resume();
   quirks.onPause?.(socket, isPaused);

@@ -1,6 +1,7 @@
 import { andThen, assert, Budget, done, failed, messageOf, Reservation } from "../../base/mod.ts";
 import {
   delay,
+  guestSubprotocol,
   type WebSocketApp,
   type WebSocketListener,
   type WebSocketMessage,
@@ -70,6 +71,7 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
     // Browsers let any page open a WebSocket, so the node itself must reject foreign pages.
     if (api.guard.pageAtPort(headers).type === "foreign") return null;
     const offered = headers.get("sec-websocket-protocol")?.split(/\s*,\s*/);
+    if (offered?.includes(guestSubprotocol)) return guestSubprotocol;
     // Credentials that a proxy or a browser adds would apply to HTTP requests, but not to messages.
     if (offered?.includes(pipelineSubprotocol))
       return headers.get("authorization") === null && headers.get("cookie") === null ? pipelineSubprotocol : null;

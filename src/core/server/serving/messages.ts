@@ -27,7 +27,9 @@ export type ApiSettings = Pick<
 >;
 
 /** The same for the listener. `tls` is null for plain HTTP. */
-export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets"> & { readonly tls: ServerTls | null };
+export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets" | "acceptGuest"> & {
+  readonly tls: ServerTls | null;
+};
 
 /** Indexes of the shared counters that the main thread increments when reads need a new view, and when the users have changed. */
 export const [readsCell, usersCell] = [0, 1];

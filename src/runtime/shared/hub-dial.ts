@@ -1,0 +1,86 @@
+import type { IncomingMessage } from "node:http";
+import https from "node:https";
+import process from "node:process";
+import { WebSocket } from "web-socket-library";
+import { guestSubprotocol, type HubDialOptions } from "../../core/ports/mod.ts";
+import { timers } from "./clock.ts";
+import { defaultTls, httpClientError } from "./http-client.ts";
+import { addressText, codeOf, plainText, unknownAuthority } from "./network-errors.ts";
+import type { ByteStream } from "./peer-socket.ts";
+import { type SocketQuirks, tcpOptions, withoutBrackets } from "./sockets.ts";
+import { clientOptions, sniName } from "./tls.ts";
+import { streamOptions, WebSocketStream } from "./web-socket-stream.ts";
+
+interface HubDialEvents {
+  opened(stream: ByteStream): void;
+  failed(reason: string, isRefused: boolean): void;
+}
+
+/** Opens a WebSocket to a hub, and reports one event. Returns a function that gives up. Throws if the options are invalid. */
+export function openHubStream(quirks: SocketQuirks, options: HubDialOptions, events: HubDialEvents): () => void {
+  const url = new URL(options.url);
+  const isSecure = url.protocol === "wss:";
+  const host = withoutBrackets(url.hostname);
+  const port = Number(url.port || (isSecure ? 443 : 80));
+  const address = addressText(host, port);
+  let state: "connecting" | "connected" | "done" = "connecting";
+  const connected = (): void => {
+    if (state === "connecting") state = "connected";
+  };
+  const socket = new WebSocket(url, guestSubprotocol, {
+    ...streamOptions,
+    ...tcpOptions,
+    ...(isSecure && { agent: secureAgent(quirks, options, host) }),
+    finishRequest(request) {
+      quirks.onRequest?.(request, isSecure);
+      request.on("socket", (tcp) => (tcp.connecting ? tcp.once("connect", connected) : connected()));
+      request.end();
+    },
+  });
+  const cancelTimer = timers.after(options.timeoutMs, () =>
+    fail(
+      state === "connecting"
+        ? `dial tcp ${address}: i/o timeout`
+        : `${address} accepted the connection, but did not respond in time`,
+    ),
+  );
+  const fail = (reason: string, isRefused = false): void => {
+    if (state === "done") return;
+    state = "done";
+    cancelTimer();
+    socket.terminate();
+    events.failed(reason, isRefused);
+  };
+  socket.on("error", (error) => fail(errorReason(host, port, error), codeOf(error) === "ECONNREFUSED"));
+  socket.on("unexpected-response", (_, response) => fail(statusReason(address, response)));
+  socket.on("open", () => {
+    state = "done";
+    cancelTimer();
+    events.opened(new WebSocketStream(socket));
+  });
+  return () => fail("closed");
+}
+
+function secureAgent(quirks: SocketQuirks, { authorities, timeoutMs }: HubDialOptions, host: string): https.Agent {
+  quirks.onHttpClient?.();
+  const tls = clientOptions(quirks, authorities === null ? defaultTls : { ...defaultTls, authorities }, host);
+  return new https.Agent({ ...tls, servername: sniName(host), proxyEnv: process.env, timeout: timeoutMs });
+}
+
+function errorReason(host: string, port: number, error: Error): string {
+  if (/subprotocol|header$/.test(error.message)) return `${addressText(host, port)} is not a hub: ${plainText(error)}`;
+  const { message } = httpClientError(host, port, error);
+  return message.endsWith(unknownAuthority) ? `${message}: name the hub's CA with -hub-ca-cert` : message;
+}
+
+const statusReason = (address: string, { statusCode = 0 }: IncomingMessage): string =>
+  `${address} responded with HTTP status ${statusCode} instead of opening a WebSocket: ${statusHint(statusCode)}`;
+
+function statusHint(status: number): string {
+  if (status === 400)
+    return "upgrade the hub if it runs quolite 0.6.0 or older, and check that the URL has the right scheme";
+  if (status === 401 || status === 403) return "a proxy in front of the hub denies access";
+  if (status === 429 || status >= 500) return "the hub is down or busy";
+  const hint = "this is not a hub, or its proxy doesn't pass WebSockets";
+  return status >= 300 && status < 400 ? `${hint} (redirects are not followed)` : hint;
+}

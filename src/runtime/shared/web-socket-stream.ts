@@ -1,0 +1,74 @@
+/// <reference path="./ws.d.ts" />
+import type { Buffer } from "node:buffer";
+import { EventEmitter } from "node:events";
+import type { WebSocket } from "web-socket-library";
+import { guestMessageBytesMax } from "../../core/ports/mod.ts";
+import type { ByteStream } from "./peer-socket.ts";
+
+/** The options of ws at both ends of a guest's connection. */
+export const streamOptions = {
+  perMessageDeflate: false,
+  maxPayload: guestMessageBytesMax,
+  autoPong: false,
+  closeTimeout: 1_000,
+} as const;
+
+/** The binary messages of an open WebSocket, as a stream of bytes. It sends no pings, because the protocol inside detects a dead peer. */
+export class WebSocketStream extends EventEmitter implements ByteStream {
+  /** Excludes frame headers and pongs, so that it reaches 0 with the last write. */
+  writableLength = 0;
+  readonly #socket: WebSocket;
+  #isPonging = false;
+
+  constructor(socket: WebSocket) {
+    super();
+    this.#socket = socket;
+    socket.on("message", (bytes: Buffer<ArrayBuffer>, isBinary) => {
+      if (!isBinary) this.#fail(new Error("expected a binary message, found text"));
+      // A view shares its buffer with other messages, or with Node's pool.
+      else if (bytes.length > 0)
+        this.emit("data", bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes));
+    });
+    socket.on("ping", (payload) => this.#pong(payload));
+    socket.on("error", (error) => this.#fail(error));
+    socket.on("close", () => this.emit("close"));
+  }
+
+  write(bytes: Uint8Array<ArrayBuffer>, written: (error?: Error | null) => void): void {
+    const { length } = bytes;
+    this.writableLength += length;
+    for (let at = 0; at < length; at += guestMessageBytesMax) {
+      const end = Math.min(length, at + guestMessageBytesMax);
+      this.#socket.send(bytes.subarray(at, end), (error) => {
+        this.writableLength -= end - at;
+        if (end === length) written(error);
+      });
+    }
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  destroy(): void {
+    this.#socket.removeAllListeners("message").terminate();
+  }
+
+  /** Skips pings while a pong is unsent, so that pongs don't pile up for a peer that never reads. */
+  #pong(payload: Buffer): void {
+    if (this.#isPonging) return;
+    this.#isPonging = true;
+    this.#socket.pong(new Uint8Array(payload), undefined, () => {
+      this.#isPonging = false;
+    });
+  }
+
+  #fail(error: Error): void {
+    this.emit("error", error);
+    this.destroy();
+  }
+}
