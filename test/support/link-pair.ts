@@ -10,20 +10,23 @@ export const timers: Timers = {
 };
 
 /** Returns both ends of a link within this thread. Its messages are copied and moved as between threads. `batches` counts those of `caller`. */
-export function linkPair<Side extends Methods<Side>>(methods: Side) {
+export function linkPair<Side extends Methods<Side>, Caller extends Methods<Caller> = object>(
+  methods: Side,
+  callerMethods = {} as Caller,
+) {
   const batches = { count: 0 };
   const deliver = (to: { receive(batch: unknown): void }, batch: unknown, transfer: readonly ArrayBuffer[]): void => {
     const copy = structuredClone(batch, { transfer: [...transfer] });
     setImmediate(() => to.receive(copy));
   };
-  const caller: Link<object, Side> = new Link(
+  const caller: Link<Caller, Side> = new Link(
     timers,
     (...sent) => {
       batches.count++;
       deliver(callee, ...sent);
     },
-    {},
+    callerMethods,
   );
-  const callee: Link<Side, object> = new Link(timers, (...sent) => deliver(caller, ...sent), methods);
+  const callee: Link<Side, Caller> = new Link(timers, (...sent) => deliver(caller, ...sent), methods);
   return { caller, callee, batches };
 }

@@ -206,7 +206,7 @@ function serveOnMain(
     https,
     processMemory: processMemory(options),
     webSockets: guard?.aroundSockets(app.webSockets) ?? app.webSockets,
-    acceptGuest: options.acceptGuest,
+    acceptGuest: guard?.aroundGuests(options.acceptGuest) ?? options.acceptGuest,
   });
 }
 

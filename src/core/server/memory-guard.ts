@@ -1,10 +1,12 @@
 import { garbage, protocolTexts } from "../base/mod.ts";
 import {
+  type AcceptGuest,
   type Clock,
   type Files,
   type HttpApp,
   type HttpRequest,
   type HttpResponse,
+  type PeerSocket,
   privateBytes,
   responseOf,
   type Timers,
@@ -73,6 +75,7 @@ export class MemoryGuard {
   readonly #waiting: WaitingRequest[] = [];
   /** For each WebSocket, whether it has a large incomplete message, or a backlog of requests or unread responses. */
   readonly #sockets = new Map<WebSocketPeer, () => boolean>();
+  readonly #guests = new Set<PeerSocket>();
   /** Credentials of the last waiting request that was admitted, so that another user can go next. */
   #lastCredentials: string | null = null;
   #isCheckScheduled = false;
@@ -166,6 +169,36 @@ export class MemoryGuard {
       };
     };
     return { ...app, connected };
+  }
+
+  /** Counts the traffic of guests, and disconnects those with a backlog if memory is still critical after a garbage collection. */
+  aroundGuests(accept: AcceptGuest): AcceptGuest {
+    return (socket) => {
+      this.#guests.add(socket);
+      const events = accept({
+        remoteAddress: socket.remoteAddress,
+        get unsentBytes() {
+          return socket.unsentBytes;
+        },
+        send: (bytes) => {
+          this.#passed(bytes.length);
+          socket.send(bytes);
+        },
+        pause: (on) => socket.pause(on),
+        close: () => socket.close(),
+      });
+      return {
+        received: (bytes) => {
+          this.#passed(bytes.length);
+          events.received(bytes);
+        },
+        drained: () => events.drained(),
+        closed: (reason) => {
+          this.#guests.delete(socket);
+          events.closed(reason);
+        },
+      };
+    };
   }
 
   /** Counts WebSocket traffic, whose buffers become garbage immediately and can pile up faster than the timer checks memory. */
@@ -273,10 +306,19 @@ export class MemoryGuard {
     this.#collectionMs = endMs - startMs;
     this.#measure();
     this.#collectedToBytes = this.#usedBytes;
-    if (this.#usedBytes > this.#criticalBytes)
-      for (const [peer, isPiling] of this.#sockets) if (isPiling()) peer.terminate();
+    if (this.#usedBytes > this.#criticalBytes) this.#dropPiling();
     const pauseMs = this.#isFull ? futilePause * this.#collectionMs : 0;
     this.#collectFromMs = endMs + Math.max(collectIntervalMs, pauseMs);
+  }
+
+  /** Spares the oldest guest with a backlog, because a download always has one. */
+  #dropPiling(): void {
+    for (const [peer, isPiling] of this.#sockets) if (isPiling()) peer.terminate();
+    let keptBytes = 0;
+    for (const guest of this.#guests) {
+      if (keptBytes > piledBytesMax.all && guest.unsentBytes > piledBytesMax.each) guest.close();
+      else keptBytes += guest.unsentBytes;
+    }
   }
 
   #measure(): void {

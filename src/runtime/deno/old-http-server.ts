@@ -8,13 +8,15 @@ import {
   answerRequest,
   asksForWebSocket,
   delay,
+  guestSubprotocol,
   listenOn,
   type ServeHttp,
   webSocketRefusal,
 } from "../../core/ports/mod.ts";
 import { ConnectionGuard } from "../../core/server/guard/mod.ts";
-import { DrainingApp, drain, type OpenWebSocket, WebSockets } from "../http/mod.ts";
+import { DrainingApp, drain, guestAddress, type OpenWebSocket, WebSockets } from "../http/mod.ts";
 import { checkKeyPair, lookupFirst, timers } from "../shared/mod.ts";
+import { OldWebSocketStream } from "./old-web-socket-stream.ts";
 import { sockets, tooOld } from "./sockets.ts";
 
 /**
@@ -170,12 +172,17 @@ function upgrade(request: Request, remoteAddress: string, webSockets: WebSockets
   // Deno only finds the subprotocol in a list that has a space after each comma.
   if (subprotocol !== "") replaceHeader(request, "sec-websocket-protocol", subprotocol);
   const url = webSockets.app.urlOf?.(request.url, request.headers) ?? request.url;
+  const guest = subprotocol === guestSubprotocol ? guestAddress(remoteAddress, request.headers) : null;
   try {
     const { socket, response } = Deno.upgradeWebSocket(request, {
       idleTimeout: silenceSeconds,
       ...(subprotocol !== "" && { protocol: subprotocol }),
     });
     socket.binaryType = "arraybuffer";
+    if (guest !== null) {
+      socket.onopen = () => webSockets.addGuest(new OldWebSocketStream(socket), guest);
+      return response;
+    }
     let open: OpenWebSocket | null = null;
     socket.onopen = () => {
       open = webSockets.add({

@@ -82,7 +82,7 @@ export class Http1Server {
       guard.broken(connectionOf(stream).socket, "405 Method Not Allowed", "this is a database, not a proxy"),
     );
     this.#webSockets = new WebSockets(options);
-    const upgrades = new WebSocketUpgrades(this.#webSockets);
+    const upgrades = new WebSocketUpgrades(this.#webSockets, (stream) => guard.exempt(connectionOf(stream).socket));
     server.on("upgrade", (incoming, stream, head) => {
       const connection = connectionOf(stream);
       connection.upgraded();

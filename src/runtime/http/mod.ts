@@ -4,4 +4,4 @@ export { withNativeResponses } from "./fetch-listener.ts";
 export { shouldUpgradeCallback } from "./http1-server.ts";
 export type { HttpQuirks } from "./quirks.ts";
 export { createServeHttp } from "./server.ts";
-export { type OpenWebSocket, WebSockets } from "./web-sockets.ts";
+export { guestAddress, type OpenWebSocket, WebSockets } from "./web-sockets.ts";

@@ -24,11 +24,13 @@ const corkedBytesMax = 16 * 1024;
 /** Turns the connections that `node:http` hands over into WebSockets. */
 export class WebSocketUpgrades {
   readonly #sockets: WebSockets;
+  readonly #guestOpened: (socket: Duplex) => void;
   /** The package ws is loaded for the first client. */
   #server: Promise<WebSocketServer> | null = null;
   #guestServer: WebSocketServer | null = null;
 
-  constructor(sockets: WebSockets) {
+  constructor(sockets: WebSockets, guestOpened: (socket: Duplex) => void) {
+    this.#guestOpened = guestOpened;
     this.#sockets = sockets;
   }
 
@@ -59,9 +61,10 @@ export class WebSocketUpgrades {
       clientTracking: false,
       handleProtocols: () => guestSubprotocol,
     });
-    this.#guestServer.handleUpgrade(request, socket, head, (opened) =>
-      this.#sockets.addGuest(new WebSocketStream(opened), guestAddress(remoteAddress, headersOf(request))),
-    );
+    this.#guestServer.handleUpgrade(request, socket, head, (opened) => {
+      this.#guestOpened(socket);
+      this.#sockets.addGuest(new WebSocketStream(opened), guestAddress(remoteAddress, headersOf(request)));
+    });
   }
 
   async #open(): Promise<WebSocketServer> {

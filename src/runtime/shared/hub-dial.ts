@@ -1,15 +1,19 @@
 import type { IncomingMessage } from "node:http";
 import https from "node:https";
 import process from "node:process";
+import type { Duplex } from "node:stream";
 import { WebSocket } from "web-socket-library";
 import { guestSubprotocol, type HubDialOptions } from "../../core/ports/mod.ts";
 import { timers } from "./clock.ts";
 import { defaultTls, httpClientError } from "./http-client.ts";
-import { addressText, codeOf, plainText, unknownAuthority } from "./network-errors.ts";
+import { addressText, codeOf, dialMessage, lookupMessage, plainText, unknownAuthority } from "./network-errors.ts";
 import type { ByteStream } from "./peer-socket.ts";
 import { type SocketQuirks, tcpOptions, withoutBrackets } from "./sockets.ts";
 import { clientOptions, sniName } from "./tls.ts";
 import { streamOptions, WebSocketStream } from "./web-socket-stream.ts";
+
+/** By default, each address of a host but the last gets 250 ms, which is less than a round trip on a slow link. */
+const connectOptions = { ...tcpOptions, autoSelectFamilyAttemptTimeout: 3_000 };
 
 interface HubDialEvents {
   opened(stream: ByteStream): void;
@@ -27,10 +31,11 @@ export function openHubStream(quirks: SocketQuirks, options: HubDialOptions, eve
   const connected = (): void => {
     if (state === "connecting") state = "connected";
   };
+  const agent = isSecure ? new HubAgent(quirks, options.authorities, host) : undefined;
   const socket = new WebSocket(url, guestSubprotocol, {
     ...streamOptions,
-    ...tcpOptions,
-    ...(isSecure && { agent: secureAgent(quirks, options, host) }),
+    ...connectOptions,
+    agent,
     finishRequest(request) {
       quirks.onRequest?.(request, isSecure);
       request.on("socket", (tcp) => (tcp.connecting ? tcp.once("connect", connected) : connected()));
@@ -49,6 +54,7 @@ export function openHubStream(quirks: SocketQuirks, options: HubDialOptions, eve
     state = "done";
     cancelTimer();
     socket.terminate();
+    agent?.destroy();
     events.failed(reason, isRefused);
   };
   socket.on("error", (error) => fail(errorReason(host, port, error), codeOf(error) === "ECONNREFUSED"));
@@ -61,15 +67,36 @@ export function openHubStream(quirks: SocketQuirks, options: HubDialOptions, eve
   return () => fail("closed");
 }
 
-function secureAgent(quirks: SocketQuirks, { authorities, timeoutMs }: HubDialOptions, host: string): https.Agent {
-  quirks.onHttpClient?.();
-  const tls = clientOptions(quirks, authorities === null ? defaultTls : { ...defaultTls, authorities }, host);
-  return new https.Agent({ ...tls, servername: sniName(host), proxyEnv: process.env, timeout: timeoutMs });
+/** The agent for one connection. Aborting a request doesn't close a connection to a proxy that hasn't responded, but `destroy` does. */
+class HubAgent extends https.Agent {
+  #socket: ReturnType<https.Agent["createConnection"]>;
+
+  constructor(quirks: SocketQuirks, authorities: string | null, host: string) {
+    const tls = clientOptions(quirks, authorities === null ? defaultTls : { ...defaultTls, authorities }, host);
+    super({ ...tls, servername: sniName(host), proxyEnv: process.env });
+    quirks.onHttpClient?.();
+  }
+
+  override createConnection(...given: Parameters<https.Agent["createConnection"]>): Duplex | null | undefined {
+    this.#socket = super.createConnection(...given);
+    return this.#socket;
+  }
+
+  override destroy(): void {
+    this.#socket?.destroy();
+  }
 }
 
-function errorReason(host: string, port: number, error: Error): string {
+/** The error of a system call names its own target, which may be the proxy. */
+type DialError = Error & Partial<Record<"syscall" | "hostname" | "address", string>> & { readonly port?: number };
+
+function errorReason(host: string, port: number, error: DialError): string {
+  if (error instanceof AggregateError) return errorReason(host, port, error.errors[0]);
+  if (error.syscall === "getaddrinfo") return `dial tcp: ${lookupMessage(error.hostname ?? host, error)}`;
+  if (error.syscall === "connect") return dialMessage(addressText(error.address ?? host, error.port ?? port), error);
   if (/subprotocol|header$/.test(error.message)) return `${addressText(host, port)} is not a hub: ${plainText(error)}`;
-  const { message } = httpClientError(host, port, error);
+  // The message may quote the proxy's URL, with its password.
+  const message = httpClientError(host, port, error).message.replace(/\/\/\S*@/, "//");
   return message.endsWith(unknownAuthority) ? `${message}: name the hub's CA with -hub-ca-cert` : message;
 }
 

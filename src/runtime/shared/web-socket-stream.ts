@@ -5,10 +5,15 @@ import type { WebSocket } from "web-socket-library";
 import { guestMessageBytesMax } from "../../core/ports/mod.ts";
 import type { ByteStream } from "./peer-socket.ts";
 
+/** Limits the pieces of a message, and the frames without data between two messages. Both take memory that `maxPayload` doesn't count. */
+const piecesMax = 1024;
+
 /** The options of ws at both ends of a guest's connection. */
 export const streamOptions = {
   perMessageDeflate: false,
   maxPayload: guestMessageBytesMax,
+  maxFragments: piecesMax,
+  maxBufferedChunks: piecesMax,
   autoPong: false,
   closeTimeout: 1_000,
 } as const;
@@ -19,16 +24,21 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
   writableLength = 0;
   readonly #socket: WebSocket;
   #isPonging = false;
+  #emptyFrames = 0;
 
   constructor(socket: WebSocket) {
     super();
     this.#socket = socket;
     socket.on("message", (bytes: Buffer<ArrayBuffer>, isBinary) => {
       if (!isBinary) this.#fail(new Error("expected a binary message, found text"));
-      // A view shares its buffer with other messages, or with Node's pool.
-      else if (bytes.length > 0)
-        this.emit("data", bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes));
+      else if (bytes.length === 0) this.#countEmpty();
+      else {
+        this.#emptyFrames = 0;
+        // The receiver may free its bytes, while the original's buffer is still in use.
+        this.emit("data", new Uint8Array(bytes));
+      }
     });
+    for (const event of ["ping", "pong"]) socket.on(event, () => this.#countEmpty());
     socket.on("ping", (payload) => this.#pong(payload));
     socket.on("error", (error) => this.#fail(error));
     socket.on("close", () => this.emit("close"));
@@ -56,6 +66,10 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
 
   destroy(): void {
     this.#socket.removeAllListeners("message").terminate();
+  }
+
+  #countEmpty(): void {
+    if (this.#emptyFrames++ === piecesMax) this.#fail(new Error(`more than ${piecesMax} frames in a row without data`));
   }
 
   /** Skips pings while a pong is unsent, so that pongs don't pile up for a peer that never reads. */

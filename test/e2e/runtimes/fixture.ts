@@ -23,6 +23,11 @@ async function casesOf(name: string): Promise<Cases> {
       return (await import("./entropy-cases.ts")).entropyCases(ports.entropy);
     case "files":
       return (await import("./files-cases.ts")).filesCases(ports.files, dir);
+    case "guest sockets":
+      return (await import("./guest-socket-cases.ts")).guestSocketCases(
+        ports,
+        runtime === "deno" && !(await load("sockets")).hasNodeServers(),
+      );
     case "http client":
       return (await import("./http-client-cases.ts")).httpClientCases(
         ports.httpClient,

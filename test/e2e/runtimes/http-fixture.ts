@@ -245,6 +245,9 @@ const options = {
   headerBytesMax: 48 * 1024,
   connectionsMax: 1000,
   webSockets,
+  acceptGuest(): never {
+    throw new Error("the app has no subprotocol for guests");
+  },
   headMsMax: Number(headMs) || 60_000,
   idleMsMax: Number(idleMs),
   https: scheme === "https" ? { tls: shownBy("node"), refused: (_: string, reason: string) => say(reason) } : null,

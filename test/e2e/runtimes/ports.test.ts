@@ -7,21 +7,28 @@ import { Child, runtimes } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";
 
 // The files `…-cases.ts` contain these tests. They run inside each runtime, over its own adapters.
-describe.each(["clock", "compression", "entropy", "files", "peers", "peers with TLS", "process", "workers"])(
-  "the runtime adapter for %s",
-  (port) => {
-    test.concurrent.for(runtimes)(
-      `the runtime's adapter for ${port} passes all contract cases on %s`,
-      async (runtime, { expect }) => {
-        const child = new Child(runtime, "fixture.ts", [runtime, port]);
-        await child.ended;
-        const verdicts = readVerdicts(child.out);
-        for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
-        expect(verdicts.length).toBeGreaterThan(3);
-      },
-    );
-  },
-);
+describe.each([
+  "clock",
+  "compression",
+  "entropy",
+  "files",
+  "guest sockets",
+  "peers",
+  "peers with TLS",
+  "process",
+  "workers",
+])("the runtime adapter for %s", (port) => {
+  test.concurrent.for(runtimes)(
+    `the runtime's adapter for ${port} passes all contract cases on %s`,
+    async (runtime, { expect }) => {
+      const child = new Child(runtime, "fixture.ts", [runtime, port]);
+      await child.ended;
+      const verdicts = readVerdicts(child.out);
+      for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
+      expect(verdicts.length).toBeGreaterThan(3);
+    },
+  );
+});
 
 describe.each(runtimes)("system calls and signals on %s", (runtime) => {
   const canTrace = spawnSync("strace", ["-e", "trace=none", "true"]).status === 0;

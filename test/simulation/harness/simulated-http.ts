@@ -1,5 +1,6 @@
 import { answerRequest, type ConnectionInfo, type HttpApp, type ServeHttp } from "../../../src/core/ports/mod.ts";
 import type { Rng } from "../../support/rng.ts";
+import type { PeerPlace, SimulatedNetwork } from "./simulated-network.ts";
 import { type Simulation, Violation } from "./simulation.ts";
 import type { Thread } from "./thread.ts";
 
@@ -43,6 +44,9 @@ interface Exchange {
 /** One thread's server on the port. */
 interface Listener {
   readonly thread: Thread;
+  /** Where the connections of guests end. */
+  readonly place: PeerPlace;
+  closeGuests(): void;
   /** Null once it has stopped listening. */
   app: HttpApp | null;
   readonly exchanges: Set<Exchange>;
@@ -52,22 +56,26 @@ interface Listener {
 /** The HTTP side of one process: the port `serveHttp`, and the clients' access to it. */
 export class SimulatedHttp {
   readonly #sim: Simulation;
+  readonly #network: SimulatedNetwork;
   readonly #host: string;
   readonly #rng: Rng;
   readonly #tempo: NetworkTempo;
   readonly #listeners = new Set<Listener>();
 
-  constructor(sim: Simulation, host: string, rng: Rng, tempo: NetworkTempo) {
-    this.#sim = sim;
+  constructor(network: SimulatedNetwork, host: string, rng: Rng, tempo: NetworkTempo) {
+    this.#sim = network.sim;
+    this.#network = network;
     this.#host = host;
     this.#rng = rng;
     this.#tempo = tempo;
   }
 
   serveIn(thread: Thread): ServeHttp {
-    return async (app, { port }) => {
+    return async (app, { port, acceptGuest }) => {
       await this.#on(thread, this.#delay());
-      const listener: Listener = { thread, app, exchanges: new Set(), closing: null };
+      const place = { host: this.#host, main: thread };
+      const closeGuests = this.#network.listenForGuests(place, port, acceptGuest);
+      const listener: Listener = { thread, place, closeGuests, app, exchanges: new Set(), closing: null };
       this.#listeners.add(listener);
       return { port, renewTls: () => undefined, close: ({ graceMs }) => this.#close(listener, graceMs) };
     };
@@ -82,10 +90,11 @@ export class SimulatedHttp {
   }
 
   /** Ends every connection together with its thread, or with the process. */
-  end(thread?: Thread): void {
+  end(thread?: Thread, losesPower = false): void {
     for (const listener of this.#listeners) {
       if (thread !== undefined && listener.thread !== thread) continue;
       this.#listeners.delete(listener);
+      this.#network.ended(listener.place, losesPower);
       listener.app = null;
       for (const exchange of [...listener.exchanges]) exchange.cut();
     }
@@ -169,6 +178,7 @@ export class SimulatedHttp {
   async #close(listener: Listener, graceMs: number): Promise<void> {
     const { thread, exchanges } = listener;
     listener.app = null;
+    listener.closeGuests();
     if (exchanges.size > 0) {
       await new Promise<void>((resolve) => {
         listener.closing = resolve;

@@ -169,3 +169,21 @@ test("cutting a simulated connection resets both ends, and delivers at most a pr
   expect(accepted.heard.at(-1)).toBe("<closed read: connection reset by peer>");
   expect("0123456789".startsWith(accepted.text().replace(/<.*/, ""))).toBe(true);
 });
+
+test("a simulated guest reaches a hub with backpressure, until the hub's server closes", async () => {
+  const { network, places, sim } = new Pair();
+  const [device, hub] = places;
+  if (device === undefined || hub === undefined) throw new Error("two places");
+  const accepted = listener();
+  const dialled = listener();
+  const close = network.listenForGuests(hub, 4001, () => accepted.events);
+  const options = { url: "wss://n2:4001/prefix", authorities: null, timeoutMs: 1_000 };
+  network
+    .dialHubOf(device)(options, dialled.events)
+    .send(bytes("x".repeat(10_000)));
+  await sim.run(() => false, 200);
+  close();
+  await sim.run(() => false, 400);
+  expect(accepted.heard.join("")).toBe(`${"x".repeat(10_000)}<closed null>`);
+  expect(dialled.heard).toEqual(["<opened>", "<drained>", "<closed null>"]);
+});

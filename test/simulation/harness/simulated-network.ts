@@ -1,4 +1,6 @@
 import type {
+  AcceptGuest,
+  DialHub,
   PeerDialOptions,
   PeerListener,
   PeerSocket,
@@ -6,7 +8,7 @@ import type {
   Peers,
 } from "../../../src/core/ports/mod.ts";
 import type { Rng } from "../../support/rng.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type ConnectionEnd } from "./connection.ts";
 import type { FrameFaultRates } from "./frame-faults.ts";
 import type { Simulation } from "./simulation.ts";
 import type { SlowLine } from "./slow-line.ts";
@@ -70,6 +72,8 @@ export class SimulatedNetwork {
   /** By host. Must be set before the first connection. */
   readonly sites = new Map<string, Site>();
   readonly #listeners = new Map<string, Listener>();
+  /** The HTTP ports, each with its `host:port`. Several threads may share one. */
+  readonly #hubs = new Map<Listener, string>();
   readonly #hosts: string[] = [];
   readonly #dark = new Set<string>();
   readonly #links = new Map<string, Link>();
@@ -168,6 +172,7 @@ export class SimulatedNetwork {
   /** Ends a process. If its machine goes on, that closes its connections. */
   ended(place: PeerPlace, losesPower: boolean): void {
     for (const [name, listener] of this.#listeners) if (listener.place === place) this.#listeners.delete(name);
+    for (const hub of this.#hubs.keys()) if (hub.place === place) this.#hubs.delete(hub);
     for (const connection of [...this.#connections]) connection.endedAt(place, losesPower);
   }
 
@@ -189,12 +194,38 @@ export class SimulatedNetwork {
             resolve({ port: options.port, renewTls: () => {}, close } satisfies PeerListener);
           });
         }),
-      dial: (options, events) => this.#dial(place, options, events),
+      dial: (options, events) => {
+        const socket = this.#dial(place, options, events, (name) => this.#listeners.get(name));
+        if (this.#losesMessages) socket.loseMessages();
+        return socket;
+      },
       resolve: async (host) => {
         const number = this.#numberOf(host, place);
         if (number < 0) throw new Error(`lookup ${host}: no such host`);
         return [addressOf(number)];
       },
+    };
+  }
+
+  /** Accepts guests on an HTTP port. Returns a function that stops that, and closes their connections. */
+  listenForGuests(place: PeerPlace, port: number, accept: AcceptGuest): () => void {
+    const hub = { place, accept };
+    this.#hubs.set(hub, `${place.host}:${port}`);
+    return () => {
+      this.#hubs.delete(hub);
+      for (const { acceptor } of [...this.#connections]) if (acceptor.place === place) acceptor.close();
+    };
+  }
+
+  /** The connection carries the bytes without HTTP, TLS and WebSocket frames. */
+  dialHubOf(place: PeerPlace): DialHub {
+    return ({ url, timeoutMs }, events) => {
+      const { hostname: host, port, protocol } = new URL(url);
+      const options = { host, port: Number(port || (protocol === "wss:" ? 443 : 80)), timeoutMs, tls: null };
+      return this.#dial(place, options, events, (name) => {
+        const hubs = [...this.#hubs.keys()].filter((hub) => this.#hubs.get(hub) === name);
+        return hubs[this.rng.below(hubs.length)];
+      });
     };
   }
 
@@ -215,14 +246,18 @@ export class SimulatedNetwork {
     return this.#hosts.findIndex((host, at) => host === name || addressOf(at) === name);
   }
 
-  #dial(place: PeerPlace, options: PeerDialOptions, events: PeerSocketEvents & { opened(): void }): PeerSocket {
+  #dial(
+    place: PeerPlace,
+    options: PeerDialOptions,
+    events: PeerSocketEvents & { opened(): void },
+    listenerAt: (name: string) => Listener | undefined,
+  ): ConnectionEnd {
     const { sim } = this;
     const { host, port, timeoutMs } = options;
     const number = this.#numberOf(host, place);
     const target = this.#hosts[number] ?? host;
     const connection = new Connection(this, place, `${addressOf(number)}:${port}`, events);
     const socket = connection.dialler;
-    if (this.#losesMessages) socket.loseMessages();
     const fail = (reason: string, isRefused = false): void => {
       if (!connection.isOpened) socket.fail(reason, isRefused);
     };
@@ -243,7 +278,7 @@ export class SimulatedNetwork {
         return;
       }
       const answerAtMs = arriveMs(back, sim.nowMs);
-      const listener = this.#listeners.get(`${target}:${port}`);
+      const listener = listenerAt(`${target}:${port}`);
       if (listener === undefined) {
         place.main.at(answerAtMs, () => fail(`dial tcp ${host}:${port}: connect: connection refused`, true));
         return;

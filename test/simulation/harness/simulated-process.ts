@@ -102,7 +102,7 @@ export class SimulatedProcess {
     this.threads.push(main);
     this.#network = options.network;
     this.#place = { host: options.name, main };
-    this.http = new SimulatedHttp(sim, options.name, rng, options.networkTempo);
+    this.http = new SimulatedHttp(options.network, options.name, rng, options.networkTempo);
     const exit = (code: number): void => {
       if (this.#isOver) return;
       this.end();
@@ -172,6 +172,7 @@ export class SimulatedProcess {
       httpClient: options.store.clientOf(main),
       sftp: { connect: () => Promise.reject(new SftpError("disconnected", "no other services here")) },
       peers: options.network.peersOf(this.#place),
+      dialHub: options.network.dialHubOf(this.#place),
       compression: new SimulatedCompression(place.timers(main), () => sim.coverage.hit("payload decompressed")),
       profiler: {
         sampleCpu: async () => async () => "{}",
@@ -192,7 +193,7 @@ export class SimulatedProcess {
     if (this.#isOver) return;
     this.#isOver = true;
     for (const thread of this.threads) thread.end();
-    this.http.end();
+    this.http.end(undefined, losesPower);
     this.#network.ended(this.#place, losesPower);
   }
 

@@ -331,3 +331,22 @@ test("the memory guard is active in a 512 MiB container, but not on a large mach
   expect(guarded?.fastPath(request, connection)).toBeInstanceOf(Promise);
   expect(guarded?.fastPath(request, connection)).toEqual(refused);
 });
+
+test("guests with a backlog are closed only once memory is critical, and one download goes on", async () => {
+  const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+  const accept = guard.aroundGuests(() => ({ received: () => 0, drained: () => 0, closed: () => 0 }));
+  const ended: string[] = [];
+  const connect = (remoteAddress: string, unsentBytes: number) =>
+    accept({ remoteAddress, unsentBytes, send: () => 0, pause: () => 0, close: () => ended.push(remoteAddress) });
+  connect("first", 2_000_000);
+  connect("second", 2_000_000);
+  connect("gone", 2_000_000).closed(null);
+  const idle = connect("idle", 100);
+  use(700);
+  idle.received(new Uint8Array(1));
+  expect(ended).toEqual([]);
+  use(900);
+  await time.pass(20);
+  idle.received(new Uint8Array(1));
+  expect(ended).toEqual(["second"]);
+});

@@ -83,6 +83,8 @@ export class ConnectionGuard {
   readonly #connections = new Map<GuardedSocket, ConnectionState>();
   /** The number of connections with a request in flight. */
   #busy = 0;
+  /** The number of exempt connections, which are not in `#connections`. */
+  #exempt = 0;
   #pipelinedBytes = 0;
   #isChecking = false;
   #isWatchingUnsent = false;
@@ -125,6 +127,18 @@ export class ConnectionGuard {
       connection.request = request;
     }
     return this.#hasCapacity();
+  }
+
+  /** Leaves the timeouts and buffers of an upgraded connection to its owner. It still counts toward the connection limit. */
+  exempt(socket: GuardedSocket): void {
+    if (!this.#connections.has(socket)) return;
+    this.#exempt++;
+    this.#forget(socket);
+    socket.on("close", () => {
+      this.#exempt--;
+      this.#countBusy(0);
+      this.#count();
+    });
   }
 
   ended(socket: GuardedSocket): void {
@@ -191,8 +205,9 @@ export class ConnectionGuard {
   /** Publishes this thread's number of connections, and returns the total over all threads that share the port. */
   #count(): number {
     const { sharing } = this.#limits;
-    if (sharing === undefined) return this.#connections.size;
-    sharing.connections[sharing.place] = this.#connections.size;
+    const count = this.#connections.size + this.#exempt;
+    if (sharing === undefined) return count;
+    sharing.connections[sharing.place] = count;
     return sum(sharing.connections);
   }
 
@@ -200,13 +215,13 @@ export class ConnectionGuard {
     const { sharing } = this.#limits;
     this.#busy += change;
     if (!this.#isWatchingUnsent) this.#watchUnsent();
-    if (sharing !== undefined) sharing.busyConnections[sharing.place] = this.#busy;
+    if (sharing !== undefined) sharing.busyConnections[sharing.place] = this.#busy + this.#exempt;
   }
 
   /** Returns whether a request may begin. Other threads evict their idle connections for it at their next check. */
   #hasCapacity(): boolean {
     const { sharing, connectionsMax } = this.#limits;
-    return (sharing === undefined ? this.#connections.size : sum(sharing.busyConnections)) <= connectionsMax;
+    return (sharing === undefined ? this.#count() : sum(sharing.busyConnections)) <= connectionsMax;
   }
 
   #forget(socket: GuardedSocket): void {

@@ -78,8 +78,25 @@ interface Relayed {
 type Submission = Pick<ServiceCall, "endpoint" | "format" | "body"> &
   RequestOrigin & { readonly slot: number; readonly requestOptions: RequestOptions | null };
 
+interface GuestBytes {
+  readonly id: number;
+  readonly body: Uint8Array<ArrayBuffer>;
+}
+
+/** The events of guests' sockets, which each serving thread numbers itself. */
+export interface GuestEvents {
+  guestOpened(guest: { readonly id: number; readonly remoteAddress: string }): void;
+  guestReceived(bytes: GuestBytes): Promise<void> | undefined;
+  guestClosed(guest: { readonly id: number; readonly reason: string | null }): void;
+}
+
+export interface GuestCalls {
+  sendToGuest(bytes: GuestBytes): Promise<void> | undefined;
+  closeGuest(guest: { readonly id: number }): void;
+}
+
 /** The methods that the main thread offers to a serving thread. */
-export interface MainSide {
+export interface MainSide extends GuestEvents {
   submit(call: Submission, client: Closing): Reply | Promise<Reply>;
   /** Calls another method of `Service` that takes a call and its caller. */
   serve(call: { readonly method: string; readonly origin: RequestOrigin }, client: Closing): Promise<object>;
@@ -104,7 +121,7 @@ export interface MainSide {
 }
 
 /** The methods of a serving thread. */
-export interface ServingSide {
+export interface ServingSide extends GuestCalls {
   /** Returns once the thread has loaded its code. */
   ready(nothing: undefined): void;
   listen(settings: ListenSettings): Promise<void>;

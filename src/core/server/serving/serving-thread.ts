@@ -3,13 +3,15 @@ import type { RequestOrigin } from "../../auth/mod.ts";
 import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { addChanges } from "../../metrics/mod.ts";
-import type { HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
+import type { AcceptGuest, HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
 import type { Caller, ReadLevel, RequestOptions, Service, ServiceCall } from "../../service/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import type { MemoryShare } from "../../storage/work/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
+import { guestsOnMain } from "./guest-bridge.ts";
 import { type Closing, Link, unpackError } from "./link.ts";
 import {
+  type GuestEvents,
   type LinkToThread,
   type MainSide,
   type ReadingStart,
@@ -27,6 +29,7 @@ export interface ServedNode {
   /** The whole HTTP API, and its settings. */
   readonly app: HttpApp;
   readonly config: HttpConfig;
+  readonly acceptGuest: AcceptGuest;
   readonly refusedHandshake: HttpsOptions["refused"];
   /** Returns null while the node refuses reads. */
   host(): NodeHost | null;
@@ -59,11 +62,17 @@ export class ServingThread {
     this.#node = node;
     this.#data = data;
     this.#reader = reader;
-    this.link = new Link<MainSide, ServingSide>(timers, (...sent) => this.#handle.post(...sent), this.#methods());
+    const guests = guestsOnMain(() => this.link, node.acceptGuest);
+    this.link = new Link<MainSide, ServingSide>(
+      timers,
+      (...sent) => this.#handle.post(...sent),
+      this.#methods(guests.methods),
+    );
     this.#handle = workers.start("serving", data, {
       message: (batch) => this.link.receive(batch),
       exit: (error) => {
         this.link.close();
+        guests.threadEnded();
         this.#reading?.host.pool.memory.end(this.#reading.memory);
         this.#reading?.host.dispatch({ type: "reader-left", reader });
         exited(error);
@@ -96,9 +105,10 @@ export class ServingThread {
     this.link.call("dropVersions", base).then(released, ignore);
   }
 
-  #methods(): MainSide {
+  #methods(guests: GuestEvents): MainSide {
     const { service, app, config, ports } = this.#node;
     return {
+      ...guests,
       submit: (call, client) => {
         const { endpoint, format, body, slot } = call;
         if (call.requestOptions !== null) this.#requestOptions[slot] = call.requestOptions;

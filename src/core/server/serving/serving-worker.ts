@@ -4,6 +4,7 @@ import { present } from "../../base/mod.ts";
 import { createMetrics, Registry, takeChanges } from "../../metrics/mod.ts";
 import type { HttpServer, RuntimePorts, WorkerScope } from "../../ports/mod.ts";
 import { BusyPoll } from "./busy-poll.ts";
+import { guestsInThread } from "./guest-bridge.ts";
 import { Link, packError } from "./link.ts";
 import { type LinkToMain, type MainSide, noDatabasesCell, type ServingData, type ServingSide } from "./messages.ts";
 import { relayingApp } from "./relay.ts";
@@ -24,14 +25,21 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
   const registry = new Registry();
   let server: HttpServer | null = null;
   let memberUrls: readonly string[] = [];
+  const guests = guestsInThread(() => link);
   const link: LinkToMain = new Link<ServingSide, MainSide>(timers, (...sent) => scope.post(...sent), {
+    ...guests.methods,
     ready: () => undefined,
     async listen({ tls, ...options }) {
       const refused = (remoteAddress: string, reason: string): void =>
         link.notify("refusedHandshake", { remoteAddress, reason });
       const app = relayingApp(fastPath, link);
       const served = data.polls ? new BusyPoll(ports).around(app) : app;
-      server = await ports.serveHttp(served, { ...options, webSockets, https: tls && { tls, refused } });
+      server = await ports.serveHttp(served, {
+        ...options,
+        webSockets,
+        acceptGuest: guests.accept,
+        https: tls && { tls, refused },
+      });
     },
     renewTls: (tls) => present(server, "the port is open").renewTls(tls),
     close: async (times) => server?.close(times),

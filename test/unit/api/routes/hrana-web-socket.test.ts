@@ -369,6 +369,10 @@ test("the WebSocket handshake selects the newest offered Hrana subprotocol, and 
     choose(offer("x")),
     choose(offer("hrana3-protobuf")),
   ]).toEqual(["", "hrana2", "hrana3", null, "hrana3-protobuf"]);
+  const loopback = { names: [], port: 4001, hasTls: false };
+  const guest = { ...offer("quolite-replica"), host: "hub.example.com", upgrade: "websocket" };
+  expect(choose(guest, { loopback })).toBe("quolite-replica");
+  expect(choose({ ...guest, origin: "http://elsewhere" })).toBe(null);
   expect(choose({ origin: "http://here:4001" })).toBe("");
   expect(choose({ origin: "http://elsewhere" })).toBe(null);
   expect(choose({ origin: "http://elsewhere" }, { allowOrigin: "http://elsewhere" })).toBe("");
