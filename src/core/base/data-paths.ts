@@ -8,6 +8,8 @@ export const hardStateFile = "hard-state";
 export const truncationFile = "truncation";
 /** Records an installed snapshot, until a checkpoint record supersedes it. */
 export const snapshotFile = "snapshot";
+/** Records a database of another history, which replaces all data at the next start. */
+export const replacementFile = "replacement";
 export const receiptsFile = "receipts";
 /** Records how much of the log is known to be committed. */
 export const commitMarkFile = "committed";

@@ -1,7 +1,7 @@
 import { build } from "../base/mod.ts";
 import { readAheadWarning, shownCommand } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
-import { type NodeExit, NodeServer, type NodeSizes } from "../server/mod.ts";
+import { type NodeSizes, RestartingNode } from "../server/mod.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
 
@@ -31,13 +31,9 @@ export async function runNode(ports: RuntimePorts, args: readonly string[], size
   log.log(main, `launch command: ${shownCommand(system).join(" ")}`);
   const warning = system.os === "linux" ? readAheadWarning(ports.files, system) : null;
   if (warning !== null) log.log(main, warning);
-  let end: NodeExit;
-  do {
-    const node = new NodeServer({ ports, config, log, ...(sizes && { sizes }) });
-    stopping.addEventListener("abort", () => node.stop());
-    node.start();
-    end = await node.ended;
-  } while (!end.ok && end.error.type === "superseded" && !stopping.aborted);
+  const node = new RestartingNode({ ports, config, log, ...(sizes && { sizes }) }, (run) => run.start());
+  stopping.addEventListener("abort", () => node.stop());
+  const end = await node.ended;
   if (end.ok) log.log(main, `${main} server stopped`);
   return end.ok ? 0 : 1;
 }

@@ -27,7 +27,7 @@ import {
 } from "../client/mod.ts";
 import { backoffMs, retryMs, withDatabase } from "../client/protocol/mod.ts";
 import { delay, type Logger, type RuntimePorts, unlessAborted } from "../ports/mod.ts";
-import type { NodeServer } from "../server/mod.ts";
+import type { NodeServer, RestartingNode } from "../server/mod.ts";
 import type {
   Caller,
   DirectWrite,
@@ -78,6 +78,8 @@ const withLiftedTimeout = (given: RequestOptions): RequestOptions => ({
 });
 /** The minimum interval between two runs of a live query, the same as over HTTP. */
 const liveIntervalMs = 100;
+/** Belongs to no history, so a change stream that resumes after it begins with a reset. */
+const foreignEventId = "superseded";
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
 
@@ -87,13 +89,15 @@ const directTerms = {
     callOf({ stmt: encodeStatement(sql, values as SqlParameters, false) }, requestOptions),
 };
 
-/** The parts of the node that the database uses. */
-export type DatabaseNode = Pick<
+type NodeRun = Pick<
   NodeServer,
-  "copyStatus" | "directReads" | "ownerAuthorization" | "ended" | "httpApp" | "restoring" | "runDirect" | "stop"
+  "copyStatus" | "directReads" | "ownerAuthorization" | "httpApp" | "isSuperseded" | "restoring" | "runDirect"
 > & {
   readonly service: Pick<NodeServer["service"], "writeValues" | "changes" | "lease" | "submit" | "tokens" | "watch">;
 };
+
+/** The parts of the node that the database uses. */
+export type DatabaseNode = Pick<RestartingNode, "ended" | "restarting" | "stop"> & { readonly current: NodeRun };
 
 type OpenReply = Exclude<Reply, { type: "not-open" }>;
 type TransportPorts = Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger };
@@ -112,14 +116,16 @@ export class NodeTransport implements Transport {
   readonly #requestOptions: RequestOptions;
   /** The error message for calls while the node is not open. */
   #closedReason = "the database is not open";
+  #isClosed = false;
   /** Direct writes support only the default database. */
   readonly direct: DirectCalls = {
-    query: (sql, values) => this.#node.directReads.query(sql, values, this.#name ?? undefined, this.#requestOptions),
+    query: (sql, values) =>
+      this.#node.current.directReads.query(sql, values, this.#name ?? undefined, this.#requestOptions),
     inTransaction: (baton, sql, values, wantsRows) =>
-      directBytes(sql, values) === null ? null : this.#node.runDirect(baton, { sql, values, wantsRows }),
-    yieldToEventLoop: () => this.#node.directReads.turn(),
+      directBytes(sql, values) === null ? null : this.#node.current.runDirect(baton, { sql, values, wantsRows }),
+    yieldToEventLoop: () => this.#node.current.directReads.turn(),
     write: (sql, values, signal) => {
-      const write = this.#name === null ? directWrite(sql, values) : null;
+      const write = this.#name === null && !this.#node.current.isSuperseded ? directWrite(sql, values) : null;
       return write === null ? null : this.#write(write, signal);
     },
   };
@@ -152,7 +158,8 @@ export class NodeTransport implements Transport {
   }
 
   async copyStatus(): Promise<CopyStatus> {
-    const status = this.#node.copyStatus();
+    await this.#node.restarting();
+    const status = this.#node.current.copyStatus();
     if (status === null) throw failure("UNAVAILABLE", this.#root.#closedReason);
     return status;
   }
@@ -169,20 +176,20 @@ export class NodeTransport implements Transport {
 
   /** Returns a caller that the node considers disconnected once the signal is aborted. */
   #callerUntil(signal: AbortSignal | null): Caller {
-    const authorization = this.#node.ownerAuthorization();
+    const authorization = this.#node.current.ownerAuthorization();
     return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization, isEmbedded: true };
   }
 
-  /** Makes a call at once, or after the restore during which the node would refuse it. Waiting calls keep their order. */
+  /** Makes a call at once, or after the restart or restore during which the node would refuse it. Waiting calls keep their order. */
   #whenServing<T>(signal: AbortSignal | null, call: () => T | Promise<T>): T | Promise<T> {
-    const restoring = this.#node.restoring();
+    const restoring = this.#node.restarting() ?? this.#node.current.restoring();
     if (restoring === null) return call();
     return unlessAborted(signal ?? new AbortController().signal, restoring).then(() => this.#whenServing(signal, call));
   }
 
   async tokens(request: TokenRequest): Promise<unknown> {
     const reply = await this.#whenServing(null, () =>
-      this.#node.service.tokens({ ...request, timeoutMs: requestOptions.timeoutMs }, this.#callerUntil(null)),
+      this.#node.current.service.tokens({ ...request, timeoutMs: requestOptions.timeoutMs }, this.#callerUntil(null)),
     );
     if (request.type !== "list") this.#audit(`${request.type} token`, request.name, reply.type === "done");
     if (reply.type === "done") return reply.value;
@@ -197,7 +204,7 @@ export class NodeTransport implements Transport {
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
     const { options, timeoutMs } = this.#requestOptions;
     const reply = await this.#whenServing(signal, () =>
-      this.#node.service.lease({ request, timeoutMs, ...choiceOf(options) }, this.#callerUntil(signal)),
+      this.#node.current.service.lease({ request, timeoutMs, ...choiceOf(options) }, this.#callerUntil(signal)),
     );
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
@@ -223,7 +230,7 @@ export class NodeTransport implements Transport {
   /** Runs a write, if possible without JSON. */
   async #write(write: DirectWrite, signal: AbortSignal | null): Promise<Execution> {
     signal?.throwIfAborted();
-    const running = this.#node.service.writeValues(write, directTerms, this.#callerUntil(signal));
+    const running = this.#node.current.service.writeValues(write, directTerms, this.#callerUntil(signal));
     // Awaiting null would let later calls overtake this one.
     const first = running && (await running);
     if (first?.type === "done" || first?.type === "constraint") return executionOfDirect(first);
@@ -238,11 +245,12 @@ export class NodeTransport implements Transport {
   /** Retries while the cluster lacks a leader. Each attempt needs a new call, because the node takes ownership of its body. */
   async #reply(call: () => ServiceCall, signal: AbortSignal | null, first: Reply | null = null): Promise<OpenReply> {
     const { clock, timers } = this.#ports;
-    const submit = (): Reply | Promise<Reply> => this.#node.service.submit(call(), this.#callerUntil(signal));
+    const submit = (): Reply | Promise<Reply> => this.#node.current.service.submit(call(), this.#callerUntil(signal));
     for (let failures = 0, endMs = 0; ; failures++) {
       const given = failures === 0 ? first : null;
       if (given === null) signal?.throwIfAborted();
       const reply = given ?? (await this.#whenServing(signal, submit));
+      if (reply.type === "not-open" && this.#node.restarting() !== null) continue;
       if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
       const isRefused =
         "message" in reply &&
@@ -257,22 +265,43 @@ export class NodeTransport implements Transport {
   }
 
   async *events(source: EventSource, signal: AbortSignal | null): AsyncGenerator<readonly NodeEvent[], void> {
+    let isSuperseded = yield* this.#eventsOfRun(source, null, signal);
+    while (isSuperseded && !this.#root.#isClosed)
+      isSuperseded = yield* this.#eventsOfRun(source, foreignEventId, signal);
+  }
+
+  /** Returns whether the stream has ended because the node restarts with other data. */
+  async *#eventsOfRun(
+    source: EventSource,
+    lastEventId: string | null,
+    signal: AbortSignal | null,
+  ): AsyncGenerator<readonly NodeEvent[], boolean> {
     // Stopping the node can't end the stream, because it keeps running if another `open` shares it.
     const closing = new TransformStream<Uint8Array, Uint8Array>();
     this.#subscriptions.add(closing);
     try {
-      const reply = await this.#whenServing(signal, () => this.#openEvents(source));
+      const { run, reply } = await this.#whenServing(signal, async () => ({
+        run: this.#node.current,
+        reply: await this.#openEvents(source, lastEventId),
+      }));
       if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
       if (reply.type !== "stream") throw failureOf(reply);
-      yield* eventsOf(interleave([reply.body, closing.readable]), signal);
+      for await (const events of eventsOf(interleave([reply.body, closing.readable]), signal)) {
+        if (run.isSuperseded) break;
+        yield events;
+      }
+      // A node that has failed to restart would end each new stream at once.
+      await this.#whenServing(signal, () => undefined);
+      if (run.isSuperseded && run === this.#node.current) throw failure("UNAVAILABLE", this.#root.#closedReason);
+      return run.isSuperseded;
     } finally {
       this.#subscriptions.delete(closing);
     }
   }
 
-  #openEvents(source: EventSource): Promise<EventsReply> {
-    const { service } = this.#node;
-    const call = { format: "ndjson", lastEventId: null, isAllowed: async () => true } as const;
+  #openEvents(source: EventSource, lastEventId: string | null): Promise<EventsReply> {
+    const { service } = this.#node.current;
+    const call = { format: "ndjson", lastEventId, isAllowed: async () => true } as const;
     if (source.type === "changes") {
       const since = source.since === null ? null : logIndex(source.since);
       return service.changes(
@@ -298,8 +327,9 @@ export class NodeTransport implements Transport {
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
     const options = { method: "POST", body: data, signal, duplex: "half" } as RequestInit;
     const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
-    const app = await this.#node.httpApp();
-    const { status, body } = await this.#whenServing(signal, () => app.importAs(this.#callerUntil(signal), own));
+    const { status, body } = await this.#whenServing(signal, async () =>
+      (await this.#node.current.httpApp()).importAs(this.#callerUntil(signal), own),
+    );
     return status === 200 ? { result: JSON.parse(String(body)) } : { status, message: String(body) };
   }
 
@@ -308,10 +338,12 @@ export class NodeTransport implements Transport {
     const isAddress = typeof input === "string" || input instanceof URL;
     const given = isAddress ? new Request(new URL(input, "http://localhost"), options) : input;
     const request = this.#name === null ? given : new Request(withDatabase(given.url, this.#name), given);
-    return (await this.#node.httpApp()).fetch(withOwnBody(request));
+    await this.#node.restarting();
+    return (await this.#node.current.httpApp()).fetch(withOwnBody(request));
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     const end = await this.#node.stop();
     for (const { writable } of this.#subscriptions) writable.close().catch(() => undefined);
     this.#removeFiles();

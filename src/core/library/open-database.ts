@@ -14,7 +14,7 @@ import {
 } from "../client/mod.ts";
 import { hostEnvironmentOf, parseCommandLine } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
-import { NodeServer } from "../server/mod.ts";
+import { RestartingNode } from "../server/mod.ts";
 import { NodeTransport } from "./node-transport.ts";
 import type { OpenOptions } from "./open-options.ts";
 import { flagsOf, optionError, unknownOption } from "./option-flags.ts";
@@ -99,8 +99,10 @@ async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOp
       // Async, so that an exception in `write` becomes an unhandled rejection instead of breaking the node.
       const log = { log: async (module: string, message: string) => write?.(`[${module}] ${withoutSecrets(message)}`) };
       const threads = memory && closedPorts.length === 2 ? "callerThread" : "onDemand";
-      const node = new NodeServer({ ports, config, log, closedPorts, threads });
-      const started = await (level === "none" ? node.startWithCopy() : node.start());
+      const node = new RestartingNode({ ports, config, log, closedPorts, threads }, (run) =>
+        level === "none" ? run.startWithCopy() : run.start(),
+      );
+      const started = await node.started;
       if (!started.ok) throw failure("OPEN_FAILED", optionError(started.error.message));
       const queue = (): TransactionQueue => new TransactionQueue(ports.timers, config.transactions);
       return {

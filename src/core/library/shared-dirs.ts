@@ -57,16 +57,12 @@ function sharedDir(flags: string, starting: Promise<Started>, forget: () => void
         isEnding = --users === 0;
         return isEnding ? node.stop() : done(null);
       };
-      const { service, ended, directReads, runDirect, ownerAuthorization, restoring, copyStatus } = node;
-      const shared = {
-        copyStatus,
-        service,
-        ended,
-        directReads,
-        runDirect,
-        ownerAuthorization,
-        restoring,
-        httpApp: () => node.httpApp(),
+      const shared: DatabaseNode = {
+        get current() {
+          return node.current;
+        },
+        ended: node.ended,
+        restarting: () => node.restarting(),
         stop,
       };
       return databaseOf(shared, consistency);

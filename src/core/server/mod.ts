@@ -2,4 +2,5 @@
 export type { NodeSizes } from "../cluster/host/mod.ts";
 export { type NodeExit, NodeServer } from "./node-server.ts";
 export { repairNode } from "./repair.ts";
+export { RestartingNode } from "./restarting-node.ts";
 export { storeSources } from "./store-sources.ts";

@@ -70,12 +70,14 @@ const lateWriterMsMax = 1_000;
 const queueGraceMs = 5_000;
 /** Grace period for sending finished responses after a failure. */
 const failureGraceMs = 200;
+/** Grace period for requests in flight before a restart, during which new ones are not served. */
+const restartGraceMs = 2_000;
 const restorePollMs = 50;
 const copyPollMs = 20;
 /** How long a new member without a leader waits for its first copy. */
 const leaderlessMsMax = 30_000;
 
-interface NodeServerOptions {
+export interface NodeServerOptions {
   readonly ports: RuntimePorts;
   readonly config: Config;
   readonly log: Logger;
@@ -93,7 +95,7 @@ interface NodeServerOptions {
  * - `data-folder`: the data directory is locked, corrupt or not accessible.
  * - `cluster`: the node could not join or leave its cluster.
  * - `internal`: a thread, the disk or an invariant failed while the node ran.
- * - `superseded`: the node has to discard its data after a recovery, and should be started again at once.
+ * - `superseded`: the node has to discard or replace its data, and should be started again at once.
  * - `stopped`: `stop` was called during `start`.
  */
 type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "superseded" | "stopped";
@@ -137,6 +139,7 @@ export class NodeServer {
   #state: "new" | "running" | "stopping" | "failing" = "new";
   /** Settles once the ports and the data directory are open, or startup has failed. */
   #opening: Promise<void> = Promise.resolve();
+  #isSuperseded = false;
   #network: Network | null = null;
   #listener: ClientListener | null = null;
   /** Null until the credentials are known. */
@@ -252,6 +255,11 @@ export class NodeServer {
       return error === null ? app : Object.assign(app, { fetch: () => new Response(`${error}\n`, { status: 403 }) });
     });
     return this.#app;
+  }
+
+  /** True from the moment at which the node begins to end as `superseded`. */
+  get isSuperseded(): boolean {
+    return this.#isSuperseded;
   }
 
   /** Settles once the node has stopped, whether by `stop` or by a failure. */
@@ -453,6 +461,7 @@ export class NodeServer {
       metrics: this.#monitoring.metrics,
       registry: this.#monitoring.registry,
       log,
+      replaced: () => void this.#stopForRestart().catch((error) => this.#breakOff(error)),
       opened: () => {
         const recovery = { timeMs: ports.clock.nowMs(), clusterId: identity.clusterId };
         if (identity.forced !== null)
@@ -586,6 +595,25 @@ export class NodeServer {
     await this.#release(fault === null ? done(null) : failed({ type: "cluster", message: fault }));
   }
 
+  /** Ends as `superseded`, without leaving the cluster. Requests in flight get a moment to finish on the old data. */
+  async #stopForRestart(): Promise<void> {
+    if (this.#state !== "running") return;
+    const { clock, timers } = this.#ports;
+    const host = present(this.#host, "the host was started");
+    const endMs = clock.monotonicMs() + restartGraceMs;
+    this.#state = "stopping";
+    this.#isSuperseded = true;
+    this.#stopping.abort();
+    this.#queue.flush();
+    await this.#clientService.stopping();
+    await this.#listener?.server.close({ graceMs: restartGraceMs, noticeMs: 0 });
+    this.#listener = null;
+    await this.#queue.close(Math.max(0, endMs - clock.monotonicMs()));
+    while (host.requestsInFlight > 0 && clock.monotonicMs() < endMs) await delay(timers, copyPollMs);
+    await host.stop();
+    await this.#fail({ type: "superseded", message: "this node starts again with its new copy of the database" });
+  }
+
   /** Called when a request handler throws. A failed assertion may mean corrupt data, so it stops the node. */
   #handlerFailed(error: unknown): void {
     if (error instanceof AssertionError) this.#fail({ type: "internal", message: stackOf(error) });
@@ -595,6 +623,7 @@ export class NodeServer {
   /** Sends the finished responses and exits, without stopping the host cleanly. */
   async #fail(failure: NodeFailure): Promise<void> {
     if (this.#state === "failing") return;
+    this.#isSuperseded ||= failure.type === "superseded";
     this.#state = "failing";
     this.#say(failure.message);
     await this.#endAtOnce(failure);

@@ -43,9 +43,9 @@ export const disasterMutants: readonly Mutant[] = [
   {
     name: "contradicted-survivor-exits",
     about: "a survivor with entries that the leader lacks stops, although the cluster may need its vote",
-    file: "src/core/cli/run-node.ts",
-    from: 'end.error.type === "superseded" &&',
-    to: 'end.error.type === "superseded".toUpperCase() &&',
+    file: "src/core/server/restarting-node.ts",
+    from: 'end.error.type === "superseded";',
+    to: 'end.error.type === "superseded".toUpperCase();',
     where: recoveries,
     seedsMax: 40,
   },

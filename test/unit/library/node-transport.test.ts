@@ -30,9 +30,9 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
   const unused = (): never => {
     throw new Error("nobody needs this");
   };
-  const node = {
+  const current = {
     service: { submit, writeValues: () => null, changes: unused, lease: unused, tokens: unused, watch: unused },
-    ended: new Promise<never>(() => undefined),
+    isSuperseded: false,
     httpApp: unused,
     copyStatus: unused,
     restoring: () => null,
@@ -41,6 +41,11 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     get directReads() {
       return unused();
     },
+  };
+  const node = {
+    current,
+    ended: new Promise<never>(() => undefined),
+    restarting: () => null,
     stop: async () => {
       seen.push("stop");
       return done(null);

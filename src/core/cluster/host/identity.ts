@@ -1,4 +1,5 @@
 import {
+  dataPaths,
   done,
   failed,
   type Hasher,
@@ -127,7 +128,7 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   const { files } = ports;
   const dir = raftDir(config);
   files.makeDir(dir);
-  const stored = readStored(files, `${dir}/node.json`);
+  const stored = readCurrent(files, config.dataDir);
   if (!stored.ok) return stored;
   const own = chooseId(config, stored.value?.id ?? null);
   if (!own.ok) return own;
@@ -184,6 +185,13 @@ export function foreignDirError(files: Files, dataDir: string): string | null {
 /** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */
 export const readIdentity = (files: Files, dataDir: string): Outcome<StoredIdentity | null> =>
   readStored(files, `${dataDir}/raft/node.json`);
+
+/** Omits the cluster if the data is about to be replaced, because the new database names its own. */
+function readCurrent(files: Files, dataDir: string): Outcome<StoredIdentity | null> {
+  const stored = readIdentity(files, dataDir);
+  if (!stored.ok || stored.value === null || !files.exists(`${dataDir}/${dataPaths.replacementFile}`)) return stored;
+  return done({ ...stored.value, cluster: null, members: [], index: logIndex(0) });
+}
 
 const raftDir = ({ dataDir }: Config): string => `${dataDir}/raft`;
 

@@ -1,7 +1,7 @@
 import { type LogIndex, messageOf, type NodeId, present, type Term } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../../consensus/node/mod.ts";
-import { eraOf, type Message, type PreVote } from "../../consensus/raft/mod.ts";
+import { type EntryId, eraOf, type Message, type PreVote } from "../../consensus/raft/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
 import { type Logger, privateBytes, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
@@ -40,7 +40,9 @@ import {
   type SnapshotServer,
 } from "../replication/mod.ts";
 import { apiUrlOf } from "./api-url.ts";
+import { CopyReplacement } from "./copy-replacement.ts";
 import { EventLoop } from "./event-loop.ts";
+import { HistoryCheck } from "./history-check.ts";
 import type { Identity } from "./identity.ts";
 import { LeadershipLog } from "./leadership-log.ts";
 import { LifeCycle, type LifeCycleEvents } from "./life-cycle.ts";
@@ -75,6 +77,8 @@ export interface NodeHostOptions extends LifeCycleEvents {
   readonly threads: NodeThreads;
   /** Called with the index from which the members of `peers.json` apply. */
   peersForced(index: LogIndex): void;
+  /** Called when the node has to be restarted, to finish `replaceCopy`. */
+  replaced(): void;
 }
 
 /** A request whose client has read nothing for this long is cancelled if its snapshot prevents the log from being recycled. */
@@ -118,6 +122,8 @@ export class NodeHost implements RequestContext {
   readonly #logged: PendingCommits;
   readonly #lifeCycle: LifeCycle;
   readonly #events: EventLoop;
+  readonly #historyCheck: HistoryCheck;
+  readonly #replacement: CopyReplacement;
   /** The index at which this node has saved its database, because a recovery may replace it. */
   #survivorCopy: LogIndex | "none" | "saving" = "none";
   /** The largest database that the disks of a majority of the voters can hold. */
@@ -197,7 +203,8 @@ export class NodeHost implements RequestContext {
           this.dispatch({ type: "checkpoint", request: null });
           this.#threads.makeReserve();
         },
-        fail: (reason) => this.#lifeCycle.fail(reason),
+        refused: (reason) =>
+          this.#historyCheck.neverVotes ? this.#historyCheck.contradict(reason) : this.#lifeCycle.fail(reason),
       },
       identity.clusterId,
       replicationLimits(config, sizes),
@@ -241,6 +248,8 @@ export class NodeHost implements RequestContext {
       },
       options,
     );
+    this.#historyCheck = new HistoryCheck(this, config, options.log);
+    this.#replacement = new CopyReplacement(this, options, this.#replication.download);
     this.disk = this.#replication.disk;
     this.space = new NodeDisk(ports.files, config.dataDir, sizes.segmentBytes);
     this.eraser = this.#replication.eraser;
@@ -416,7 +425,8 @@ export class NodeHost implements RequestContext {
   /** Called while a large message from a peer is arriving. */
   peerSending(id: NodeId): void {
     this.#lifeCycle.guard(() => {
-      if (this.#store !== null && !this.cluster.isShutDown) this.dispatch({ type: "peer-sending", id });
+      if (this.#store !== null && !this.cluster.isShutDown && !this.isContradicted)
+        this.dispatch({ type: "peer-sending", id });
     });
   }
 
@@ -425,6 +435,7 @@ export class NodeHost implements RequestContext {
     this.#lifeCycle.guard(() => {
       if (this.#store === null || this.cluster.isShutDown) return;
       if (message.type === "pre-vote") void this.#followMove(message);
+      if (this.#replacement.isRunning || !this.#historyCheck.admits(message)) return;
       const isContradicted = this.node.isContradictedBy(message);
       if (!isContradicted && !this.node.mayLoseEntriesTo(message)) this.#replication.receive(message, batch);
       else if (this.#survivorCopy === this.node.commitIndex) {
@@ -432,6 +443,16 @@ export class NodeHost implements RequestContext {
         else this.#replication.receive(message, batch);
       } else if (this.#survivorCopy !== "saving" && this.isOpen) this.#receiveAfterCopy(message);
     });
+  }
+
+  /** Whether this non-voter has found that its leader has another history. It then ignores messages until `replaceCopy` succeeds. */
+  get isContradicted(): boolean {
+    return this.#historyCheck.isContradicted;
+  }
+
+  /** Replaces this non-voter's data with a snapshot of any history, and ignores messages meanwhile. See `CopyReplacement.run`. */
+  async replaceCopy(from: NodeId, snapshot: EntryId): Promise<string | null> {
+    return this.#historyCheck.neverVotes ? this.#replacement.run(from, snapshot) : "a voter never drops its data";
   }
 
   #discardData(): void {
@@ -551,6 +572,7 @@ export class NodeHost implements RequestContext {
         this.#options.log.log("store", `checkpoint failed: ${reason}`);
         this.dispatch({ type: "checkpoint-failed", reason });
       },
+      "replacement-staged": ({ error }) => this.#replacement.staged(error),
       packed: ({ id, bytes }) => this.packer.packed(id, bytes),
       measured: ({ sizes }) => this.sizes.measured(sizes),
       failed: ({ reason }) => this.#lifeCycle.fail(reason),

@@ -5,11 +5,21 @@ import type { SnapshotServer } from "../replication/mod.ts";
 const chunkBytes = 1024 * 1024;
 
 /** Durably saves the database of a survivor that is about to get the recovered cluster's. Resolves to the path of the SQLite file. */
-export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, dataDir: string): Promise<string> {
-  const scratch = `${dataDir}/before-recovery.new`;
+export const saveSurvivorCopy = (snapshots: SnapshotServer, files: Files, dataDir: string): Promise<string> =>
+  saveDatabase(snapshots, files, dataDir, "before-recovery", (checksum) => `-${checksum.toString(16)}`);
+
+/** Durably saves this node's database as an SQLite file, in place of any with the same name. Resolves to its path. */
+export async function saveDatabase(
+  snapshots: SnapshotServer,
+  files: Files,
+  dataDir: string,
+  name: string,
+  suffixOf: (checksum: bigint) => string = () => "",
+): Promise<string> {
+  const scratch = `${dataDir}/${name}.new`;
   const snapshot = present(snapshots.open(), "a snapshot is available");
   const { pageCount, pageSize, checksum } = snapshot;
-  const path = `${dataDir}/before-recovery-${checksum.toString(16)}.sqlite`;
+  const path = `${dataDir}/${name}${suffixOf(checksum)}.sqlite`;
   const file = files.open(scratch, "create");
   try {
     file.truncate(0);

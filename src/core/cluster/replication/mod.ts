@@ -7,4 +7,5 @@ export { diskStallMs, NodeDisk } from "./node-disk.ts";
 export { type FileEraser, Replication } from "./replication.ts";
 export type { RowFeed } from "./row-feed.ts";
 export { snapshotCalls } from "./snapshot-calls.ts";
+export type { FetchedSnapshot } from "./snapshot-receiver.ts";
 export type { SnapshotServer } from "./snapshot-server.ts";

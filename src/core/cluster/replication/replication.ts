@@ -1,7 +1,8 @@
-import { type LogIndex, logIndex, type NodeId, present } from "../../base/mod.ts";
+import { type LogIndex, logIndex, type NodeId, type Outcome, present } from "../../base/mod.ts";
 import type { ClusterNode, ClusterState, NodeEffect, NodeEvent } from "../../consensus/node/mod.ts";
 import {
   type Configuration,
+  type EntryId,
   type IndexedConfiguration,
   type Message,
   noConfiguration,
@@ -19,7 +20,7 @@ import { FullDisk } from "./full-disk.ts";
 import { LogFeed } from "./log-feed.ts";
 import { decodeConfiguration, encodeConfiguration } from "./membership-codec.ts";
 import { RowFeed, type RowFeedLimits } from "./row-feed.ts";
-import { SnapshotReceiver } from "./snapshot-receiver.ts";
+import { type FetchedSnapshot, SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotServer } from "./snapshot-server.ts";
 
 /** Has the worker threads erase all traces of dropped databases from the data directory. */
@@ -90,8 +91,8 @@ interface ReplicationHost {
   watch(): void;
   /** Frees whatever disk space the node can spare. */
   freeSpace(): void;
-  /** Fails the node. */
-  fail(reason: string): void;
+  /** Called if the leader's entries can't be stored. No later ones can be either. */
+  refused(reason: string): void;
 }
 
 interface ReplicationLimits {
@@ -143,7 +144,7 @@ export class Replication {
       this.logged({ ticket, frames, answers, settings, rows });
       this.#host.dispatch({ type: "stored", ticket, pagesIndexes: frames.map(({ index }) => index), logBytes });
     },
-    "append-refused": ({ reason }) => this.#host.fail(`entries of the leader can't be stored: ${reason}`),
+    "append-refused": ({ reason }) => this.#host.refused(`entries of the leader can't be stored: ${reason}`),
     "disk-full": ({ reason, isWaiting }) => this.disk.becameFull(reason, isWaiting),
     "log-erased": ({ isDone }) => this.eraser.answered(isDone),
     "disk-free": () => this.disk.becameFree(),
@@ -263,6 +264,10 @@ export class Replication {
     const nowMs = this.#host.clock.monotonicMs();
     if (bodies !== undefined) this.#host.dispatch({ type: "received", message, bodies, nowMs });
   }
+
+  /** See `SnapshotReceiver.download`. */
+  readonly download = (from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>> =>
+    new Promise((resolve) => void this.#receiver.download(from, at, signal, resolve));
 
   /** Starts to follow the recovered log, which ends at `lastIndex`. */
   opened(lastIndex: LogIndex): void {

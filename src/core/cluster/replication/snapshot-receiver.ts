@@ -1,7 +1,7 @@
-import { assert, type NodeId, present, type Term } from "../../base/mod.ts";
+import { assert, done, failed, type NodeId, type Outcome, present, type Term } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
-import type { AppendEntries, Message, Snapshot } from "../../consensus/raft/mod.ts";
+import type { AppendEntries, EntryId, Message, Snapshot } from "../../consensus/raft/mod.ts";
 import type { CallResult, EntryPayload, PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Clock, Compression, Timers } from "../../ports/mod.ts";
 import type { CheckedImage, ImageEntry, SavedReceipts, SnapshotShape } from "../../storage/files/mod.ts";
@@ -46,7 +46,11 @@ interface AwaitedImage {
 }
 
 /** `receipts` is null if the sender is too old to provide them. */
-type Fetched = { readonly shape: SnapshotShape; readonly image: CheckedImage; readonly receipts: SavedReceipts | null };
+export type FetchedSnapshot = {
+  readonly shape: SnapshotShape;
+  readonly image: CheckedImage;
+  readonly receipts: SavedReceipts | null;
+};
 
 /** Downloads databases from peers: Raft snapshots, and the files of image entries, which replace the whole database. */
 export class SnapshotReceiver {
@@ -54,7 +58,7 @@ export class SnapshotReceiver {
   readonly #events: SnapshotReceiverEvents;
   readonly #download: ImageDownload;
   /** The snapshot that was fetched and not installed yet. */
-  #fetched: Fetched | null = null;
+  #fetched: FetchedSnapshot | null = null;
   /** The file of an image entry that is not stored yet. Its `image` is null during the download. */
   #entryImage: AwaitedImage | null = null;
 
@@ -98,17 +102,27 @@ export class SnapshotReceiver {
   }
 
   /** Downloads the snapshot that the leader `from` offers, and then dispatches `snapshot-fetched` or `snapshot-missed`. */
-  async fetchSnapshot(from: NodeId, snapshot: Snapshot): Promise<void> {
-    const { index, term } = snapshot;
-    const missed = (reason: string): void => {
-      this.#events.log(`snapshot of ${from} at index ${index} missed: ${reason}`);
-      this.#events.dispatch({ type: "snapshot-missed", snapshot });
-    };
+  fetchSnapshot(from: NodeId, snapshot: Snapshot): void {
+    void this.download(from, snapshot, null, (fetched) => {
+      if (fetched.ok) {
+        this.#drop();
+        this.#fetched = fetched.value;
+        this.#events.log(`snapshot at index ${snapshot.index} fetched`);
+      } else this.#events.log(`snapshot of ${from} at index ${snapshot.index} missed: ${fetched.error}`);
+      this.#events.dispatch({ type: fetched.ok ? "snapshot-fetched" : "snapshot-missed", snapshot });
+    });
+  }
+
+  /** Downloads a snapshot without telling Raft. Once `signal` is aborted, it no longer displaces another download. */
+  async download(
+    from: NodeId,
+    { index, term }: EntryId,
+    signal: AbortSignal | null,
+    ended: (fetched: Outcome<FetchedSnapshot>) => void,
+  ): Promise<void> {
+    const missed = (reason: string): void => ended(failed(reason));
     const address = this.#ports.addressOf(from);
-    if (address === null) {
-      missed("its address is not known");
-      return;
-    }
+    if (address === null) return missed("its address is not known");
     const { network } = this.#ports;
     const [answer, sent] = await Promise.all([
       network.call(address, "snapshot-describe", { index, term }, chunkOptions),
@@ -118,6 +132,7 @@ export class SnapshotReceiver {
       missed(answer.type === "failed" ? "it is not there any more" : answer.reason);
       return;
     }
+    if (signal?.aborted === true) return missed("it is not needed any more");
     const shape = answer.value;
     const replies = sent.type === "answered" && sent.body instanceof Uint8Array ? sent.body : null;
     const receipts = sent.type === "answered" && replies !== null ? { index, ...sent.value, replies } : null;
@@ -128,19 +143,14 @@ export class SnapshotReceiver {
     this.#download.begin({
       shape,
       request: async (ask) => this.#chunkOf(await network.call(address, "snapshot-ask", { index, ask }, chunkOptions)),
-      fetched: (image) => {
-        this.#drop();
-        this.#fetched = { shape, image, receipts };
-        this.#events.log(`snapshot at index ${index} fetched`);
-        this.#events.dispatch({ type: "snapshot-fetched", snapshot });
-      },
+      fetched: (image) => ended(done({ shape, image, receipts })),
       failed: missed,
       progressed: (percent) => this.#events.log(`fetching snapshot of ${from} at index ${index}: ${percent}%`),
     });
   }
 
   /** Returns the fetched snapshot, which is about to be installed. */
-  takeSnapshot({ index }: Snapshot): Fetched {
+  takeSnapshot({ index }: Snapshot): FetchedSnapshot {
     const fetched = present(this.#fetched, "a snapshot was fetched");
     assert(fetched.shape.index === index, "the snapshot that was fetched is the one that is awaited");
     this.#fetched = null;

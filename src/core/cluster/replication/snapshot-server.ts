@@ -202,6 +202,7 @@ export class SnapshotServer implements Snapshots {
     if (index < this.#offeredIndexMin || !this.#host.canPin(index)) return null;
     const snapshot = this.#pin(index);
     this.#offered.set(index, snapshot);
+    this.#host.watch();
     return snapshot;
   }
 

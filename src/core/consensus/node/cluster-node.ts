@@ -139,6 +139,10 @@ export class ClusterNode {
     return this.#raft.isContradictedBy(message);
   }
 
+  isCommitDeniedBy(message: Message): boolean {
+    return this.#raft.isCommitDeniedBy(message);
+  }
+
   mayLoseEntriesTo(message: Message): boolean {
     return this.#raft.mayLoseEntriesTo(message);
   }

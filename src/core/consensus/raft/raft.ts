@@ -323,6 +323,23 @@ export class Raft {
     return contradicts(message, own, isForced);
   }
 
+  /** Returns whether a leader's message names another term for a committed entry, which only voters that lost synced writes can cause. */
+  isCommitDeniedBy(message: Message): boolean {
+    const { commitIndex, currentTerm, log } = this.#started;
+    if (message.term < currentTerm) return false;
+    const differs = (index: LogIndex, term: Term): boolean =>
+      index <= commitIndex && (index < log.base.index ? term > log.base.term : log.termAt(index) !== term);
+    if (message.type === "install-snapshot") return differs(message.snapshot.index, message.snapshot.term);
+    if (message.type !== "append-entries") return false;
+    const { prevLogIndex, prevLogTerm, entries } = message;
+    // Terms never decrease, so it is enough to compare both ends of each run.
+    const runDiffers = entries.runs.some(({ first, term }, nth) => {
+      const next = entries.runs[nth + 1]?.first ?? entries.first + entries.bytes.length;
+      return first <= commitIndex && (differs(first, term) || differs(logIndex(Math.min(next - 1, commitIndex)), term));
+    });
+    return runDiffers || differs(prevLogIndex, prevLogTerm);
+  }
+
   /** See `FirstElection.mayLoseEntriesTo`. The host saves its database before it delivers such a message. */
   mayLoseEntriesTo(message: Message): boolean {
     const { unsettledRecovery, currentTerm } = this.#started;

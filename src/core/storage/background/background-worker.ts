@@ -13,6 +13,7 @@ import {
   removeBase,
   runCheckpoint,
   saveReceipts,
+  stageReplacement,
   Upload,
   writeSums,
 } from "../files/mod.ts";
@@ -74,6 +75,13 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       post({ type: "image-chunk", id, bytes }, bytes === null ? [] : [bytes.buffer]);
     },
     "image-reuse": ({ file }) => fetches.reuse(file),
+    "stage-replacement"({ snapshot, file }) {
+      const stage = (): string | null => {
+        stageReplacement(parts, snapshot, file);
+        return null;
+      };
+      post({ type: "replacement-staged", error: unlessDiskFull(stage, (reason) => reason) });
+    },
     "fetch-begin": ({ id, shape }) => fetches.begin(id, shape, base),
     "fetch-chunk": (message) => fetches.take(message),
     "fetch-drop": ({ isNeeded }) => fetches.drop(isNeeded),

@@ -335,18 +335,18 @@ export class EntryAppender {
   #restore(changes: WireChanges): RestoredEntry {
     const store = this.writerStore;
     const { pageSize } = changes.pages;
-    assert(pageSize === store.pageSize || store.pagesBefore === 0, "pages keep their size");
+    requireFit(pageSize === store.pageSize || store.pagesBefore === 0, "their pages have another size");
     const restored = restoreWireEntry(changes, store, (pgno, page) => pageHash(this.#hasher, pgno, page));
-    assert(restored.ok, restored.ok ? "" : restored.error);
+    requireFit(restored.ok, restored.ok ? "" : restored.error);
     return restored.value;
   }
 
   #verifyChecksum(index: LogIndex, pages: DecodedPages): void {
     const parts = this.log.frameIndexer.partsOf(pages);
-    assert(parts.ok, `entry ${index} has all its parts before it`);
+    requireFit(parts.ok, `entry ${index} lacks its earlier parts`);
     const all = [...parts.value.map((part) => part.pages), pages];
     const checksum = this.#changes.checksumAfter(this.checksum, all, pages.pageCount);
-    assert(
+    requireFit(
       checksum === pages.checksum,
       `after entry ${index} the database's checksum is ${checksum.toString(16)} here, ` +
         `and ${pages.checksum.toString(16)} where the entry was made`,
@@ -362,6 +362,15 @@ export class EntryAppender {
   #assertTerm(term: Term): void {
     assert(term <= this.currentTerm && term >= this.log.last.term, `entries of term ${term} may be appended`);
   }
+}
+
+/** A replicated entry was made from another database than this node's. The log stays readable, but nothing more may be appended. */
+export class DivergenceError extends Error {
+  override readonly name = "DivergenceError";
+}
+
+function requireFit(fits: boolean, reason: string): asserts fits {
+  if (!fits) throw new DivergenceError(reason);
 }
 
 /** Returns the frames of an entry that replaces the whole database. */

@@ -3,7 +3,7 @@ export { checksumOf, removeBase, SumsWriter, sumsChecksum, sumsNameOf, writeSums
 export { runCheckpoint } from "./checkpoint.ts";
 export { RecordFile } from "./checkpoint-file.ts";
 export { type CommitMark, CommitMarkFile } from "./commit-mark.ts";
-export { type AppendedEntries, EntryAppender } from "./entry-appender.ts";
+export { type AppendedEntries, DivergenceError, EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
 export { FilePages, openUnlessGone } from "./file-pages.ts";
 export { changesFirstPage, hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
@@ -26,6 +26,7 @@ export { PendingPages } from "./pending-pages.ts";
 export { PendingRows, type RowSource } from "./pending-rows.ts";
 export { readReceipts, type SavedReceipts, saveReceipts } from "./receipts-file.ts";
 export { RecordedPages } from "./recorded-pages.ts";
+export { stageReplacement } from "./replacement.ts";
 export { makeReserve } from "./reserve.ts";
 export type {
   CheckedImage,

@@ -13,6 +13,7 @@ import { checksumOf, ensureSums, hashPages, sumsChecksum, writeSums } from "./ba
 import { adoptSnapshot, RecordFile, renameBase } from "./checkpoint-file.ts";
 import { databaseFile, hardStateFile, logDir } from "./paths.ts";
 import { recoverLog } from "./recovery.ts";
+import { adoptReplacement } from "./replacement.ts";
 import { freeDiskSpace, withReserve } from "./reserve.ts";
 import { SlotFile } from "./slot-file.ts";
 
@@ -57,6 +58,7 @@ function recoverDir(options: DirOptions): Outcome<OpenedDir> {
   const { files, dir, hasher, segmentBytes } = options;
   assert(segmentBytes <= segmentBytesMax, "a segment's positions fit into 32 bits");
   for (const path of [dir, logDir(dir), `${dir}/raft`]) files.makeDir(path);
+  adoptReplacement(options);
   const recordFile = RecordFile.open(files, dir, hasher);
   if (!recordFile.ok) return failed(`${dir}: ${recordFile.error}. ${repairAdvice}`);
   const slots = SlotFile.open(files, dir, hardStateFile, SlotKind.hardState, hasher);

@@ -296,7 +296,7 @@ export class Storage {
    * Appends replicated entries (`EntryBatch.bytes`) from `from` on, skipping earlier ones. Durable after `flush`. No pages may be
    * pending, and the writer must be reopened before its next use. `images` must have a local file for every image entry.
    *
-   * Throws if a transaction's pages don't produce its rolling checksum here, because the databases have then diverged. An error
+   * Throws DivergenceError if a transaction's pages don't produce its rolling checksum here. An error
    * means that the bytes are unusable or the disk is full; nothing was appended.
    */
   appendEntries(

@@ -1,6 +1,6 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
 import type { ArchiveCommand, FoundPieces, LaterPieces } from "../archive/mod.ts";
-import type { CheckedImage, CheckpointCommand, ImageShape, SavedReceipts } from "../files/mod.ts";
+import type { CheckedImage, CheckpointCommand, ImageShape, SavedReceipts, SnapshotShape } from "../files/mod.ts";
 import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
@@ -44,6 +44,8 @@ export type ToBackground =
   | { readonly type: "upload-drop"; readonly id: RequestId }
   /** Discards a verified image that will not be installed. */
   | { readonly type: "image-drop"; readonly file: string }
+  /** Makes the next start replace all data with a fetched image. The reply is `replacement-staged`. */
+  | { readonly type: "stage-replacement"; readonly snapshot: SnapshotShape; readonly file: string }
   /** Like `image-drop`, but the next fetch reuses its pages. */
   | { readonly type: "image-reuse"; readonly file: string }
   /**
@@ -97,6 +99,7 @@ export type ToBackground =
   | { readonly type: "measure" };
 
 export type FromBackground =
+  | { readonly type: "replacement-staged"; readonly error: string | null }
   | { readonly type: "spare-made"; readonly path: string }
   /** The disk is full. The partial file has been deleted. */
   | { readonly type: "spare-failed"; readonly path: string; readonly reason: string }

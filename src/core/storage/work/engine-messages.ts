@@ -245,7 +245,7 @@ export type FromEngine =
   | { readonly type: "disk-free" }
   /** The disk is nearly full, and a checkpoint would free part of the log. */
   | { readonly type: "want-checkpoint" }
-  /** Nothing was stored: the entries were corrupt or did not follow the log's end. The log may still have been truncated. */
+  /** The entries were corrupt, or did not fit the log's end or the pages. The log may still have changed. */
   | (LogEnd & { readonly type: "append-refused"; readonly reason: string })
   /**
    * A group, install, settings change, no-op or configuration is in the log and synced. Each such message gets one

@@ -2,7 +2,7 @@ import { assert, failed, freeIfLong, type LogIndex, type Outcome } from "../../b
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { hasNamedDatabases } from "../databases/mod.ts";
-import { CommitMarkFile, readReceipts, removeBase, Storage, sumsNameOf } from "../files/mod.ts";
+import { CommitMarkFile, DivergenceError, readReceipts, removeBase, Storage, sumsNameOf } from "../files/mod.ts";
 import type { EngineData, FromEngine, MessageHandlers, ThreadPorts, ToEngine } from "../work/mod.ts";
 import {
   handleMessage,
@@ -73,6 +73,8 @@ export class EngineWorker {
   #appends = 0;
   /** Messages queued while a crashed SQLite instance is being replaced. Null in normal operation. */
   #held: ToEngine[] | null = null;
+  /** Once entries have not fitted the pages, only `passing` messages are handled. */
+  #hasDiverged = false;
   readonly #tail: LogTail;
   readonly #commitMark: CommitMarkFile;
 
@@ -116,6 +118,7 @@ export class EngineWorker {
   }
 
   #take(message: ToEngine): void {
+    if (this.#hasDiverged && !passing.has(message.type)) return;
     if (this.#held !== null) this.#held.push(message);
     else if (this.#waiting.length > 0 && !passing.has(message.type)) this.#waiting.push(message);
     else {
@@ -291,7 +294,7 @@ export class EngineWorker {
   }
 
   #appendEntries(message: Extract<ToEngine, { type: "append-entries" }>): void {
-    const { ticket, truncateFrom, from, bytes, images } = message;
+    const { ticket, truncateFrom, from, bytes } = message;
     const storage = this.#storage;
     const { post, appendsPosted } = this.#parts;
     this.#writer.close();
@@ -299,7 +302,7 @@ export class EngineWorker {
       this.#tail.sync();
       storage.truncateFrom(truncateFrom);
     }
-    const appended = storage.appendEntries(bytes, from, images);
+    const appended = this.#store(message);
     if (!appended.ok) {
       this.#tail.sync();
       const { error: reason } = appended;
@@ -311,6 +314,16 @@ export class EngineWorker {
     freeIfLong(bytes);
     const waits = this.#tail.waiting < unsyncedMax && hasMoreAppends(appendsPosted, this.#appends);
     if (!waits) this.#tail.sync();
+  }
+
+  #store({ bytes, from, images }: Extract<ToEngine, { type: "append-entries" }>): ReturnType<Storage["appendEntries"]> {
+    try {
+      return this.#storage.appendEntries(bytes, from, images);
+    } catch (error) {
+      if (!(error instanceof DivergenceError)) throw error;
+      this.#hasDiverged = true;
+      return failed(error.message);
+    }
   }
 
   /** Deletes files left by an earlier process: incomplete uploads, vacuumed copies, and images that no log entry refers to. */

@@ -4,6 +4,7 @@ import { DirectRunner, type DirectWrite } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, parseBody } from "../../sql/request/mod.ts";
 import type { ChangeCounters, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
 import {
+  DivergenceError,
   EntryAppender,
   EntryLog,
   inlinePendingFile,
@@ -244,7 +245,14 @@ export class InlineWriter {
     const { log, appender, known } = state;
     if (log.writer.hasTakenReserve || truncateFrom !== null || images.length > 0 || !this.#isOrdinary(bytes))
       return false;
-    const appended = appender.appendEntries(bytes, from, images, inlineWrite.changedBytesMax);
+    let appended: ReturnType<EntryAppender["appendEntries"]>;
+    try {
+      appended = appender.appendEntries(bytes, from, images, inlineWrite.changedBytesMax);
+    } catch (error) {
+      // The engine thread finds the same, and reports it.
+      if (error instanceof DivergenceError) return false;
+      throw error;
+    }
     if (!appended.ok) return false;
     this.#closeWriter(state);
     state.counters = null;

@@ -1,0 +1,61 @@
+import { done } from "../base/mod.ts";
+import { type NodeExit, NodeServer, type NodeServerOptions } from "./node-server.ts";
+
+/** Runs a node, and starts it again whenever its data has been superseded. */
+export class RestartingNode {
+  /** Settles once the node serves requests for the first time, or has ended before that. */
+  readonly started: Promise<NodeExit>;
+  /** Settles once the last run has ended. */
+  readonly ended: Promise<NodeExit>;
+  #newest: NodeServer;
+  #current: NodeServer;
+  /** Settles when the next run serves requests, or when there will be none. */
+  #next = Promise.withResolvers<NodeExit>();
+  #state: "running" | "stopping" | "ended" = "running";
+
+  /** `start` starts each run, and resolves when that run may get requests. */
+  constructor(options: NodeServerOptions, start: (node: NodeServer) => Promise<NodeExit>) {
+    this.#newest = new NodeServer(options);
+    this.#current = this.#newest;
+    this.started = this.#next.promise;
+    this.ended = this.#run(options, start);
+  }
+
+  /** The last run that has served requests. */
+  get current(): NodeServer {
+    return this.#current;
+  }
+
+  /** During a restart, returns a promise for its end. Otherwise null. */
+  restarting(): Promise<unknown> | null {
+    return this.#current.isSuperseded && this.#state !== "ended" ? this.#next.promise : null;
+  }
+
+  stop(): Promise<NodeExit> {
+    if (this.#state === "running") this.#state = "stopping";
+    void this.#newest.stop();
+    return this.ended;
+  }
+
+  async #run(options: NodeServerOptions, start: (node: NodeServer) => Promise<NodeExit>): Promise<NodeExit> {
+    for (;;) {
+      const node = this.#newest;
+      const started = await start(node);
+      if (started.ok) {
+        this.#current = node;
+        this.#next.resolve(started);
+        this.#next = Promise.withResolvers();
+      }
+      const end = await node.ended;
+      const isSuperseded = !end.ok && end.error.type === "superseded";
+      if (!isSuperseded || this.#state === "stopping") {
+        const hasFailedToStart = !started.ok && this.#state === "running";
+        this.#state = "ended";
+        this.#next.resolve(started);
+        if (isSuperseded) return done(null);
+        return hasFailedToStart ? started : end;
+      }
+      this.#newest = new NodeServer(options);
+    }
+  }
+}
