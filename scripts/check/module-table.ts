@@ -288,6 +288,10 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["config", "auth", "consensus/node", "storage/threads", "peers/transport", "service"],
   },
+  "cluster/guest": {
+    modules: ["base", "base/streams", "ports", "config", "consensus/raft", "peers/wire", "peers/transport"],
+    types: ["cluster/host", "cluster/membership"],
+  },
   "cluster/settings": {
     modules: ["ports", "sql/results"],
     types: [
@@ -400,6 +404,18 @@ export const table: Readonly<Record<string, Module>> = {
       "server/tokens",
     ],
   },
+  "server/guests": {
+    modules: ["base", "base/streams", "ports", "auth", "sql/results", "peers/wire", "peers/transport"],
+    types: [
+      "config",
+      "consensus/raft",
+      "cluster/host",
+      "cluster/membership",
+      "cluster/replication",
+      "server/handlers",
+      "server/tokens",
+    ],
+  },
   "server/tls": { modules: ["base"], types: ["ports", "auth"], packages: ["@noble/curves"] },
   "server/guard": { modules: ["base", "base/protocol", "ports"] },
   "server/serving": {
@@ -449,6 +465,8 @@ export const table: Readonly<Record<string, Module>> = {
       "server/leases",
       "server/tokens",
       "server/serving",
+      "server/guests",
+      "cluster/guest",
       "server/tls",
       "service",
     ],

@@ -16,7 +16,14 @@ export type { TokenFinder } from "./issued-credentials.ts";
 export { openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
-export { clientPermissions, isAboutData, isPermission, type Permission, permissionsOf } from "./permission.ts";
+export {
+  clientPermissions,
+  hasPermission,
+  isAboutData,
+  isPermission,
+  type Permission,
+  permissionsOf,
+} from "./permission.ts";
 export { Revocations } from "./revocations.ts";
 export { hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";

@@ -13,7 +13,7 @@ export const clientPermissions = [
   "all",
 ] as const;
 
-const permissions = [...clientPermissions, "join", "join-read-only"] as const;
+const permissions = [...clientPermissions, "replicate", "join", "join-read-only"] as const;
 
 export type Permission = (typeof permissions)[number];
 

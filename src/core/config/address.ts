@@ -36,3 +36,7 @@ export function isUnspecifiedIp(host: string): boolean {
     host === "0.0.0.0" || (host.includes(":") && /^[0:]*(?:ffff:0{1,4}:0{1,4}|(?:ffff:)?0\.0\.0\.0)?$/i.test(host))
   );
 }
+
+/** Returns whether only this machine can reach a listener. */
+export const isLoopback = ({ host }: Pick<Address, "host">): boolean =>
+  /^(?:(?:.+\.)?localhost|127(?:\.\d+){3}|::1)$/i.test(host);

@@ -12,6 +12,7 @@ import type {
 import { type ParsedFlags, parseFlags } from "./flag-parser.ts";
 import { helpText } from "./help-text.ts";
 import type { HostEnvironment } from "./host-environment.ts";
+import { hubOf } from "./hub.ts";
 import {
   allExtensions,
   discoveryModes,
@@ -151,6 +152,8 @@ export function parseCommandLine(
   }
   const fault = boundError(values) ?? missingError(parsed.value) ?? backupError(parsed.value);
   if (fault !== null) return fatal(fault);
+  const hub = hubOf(parsed.value, identity.httpAddress);
+  if (!hub.ok) return fatal(hub.error);
   const timing = raftTiming(values);
   const timingError = raftTimingError(timing);
   if (timingError !== null)
@@ -168,7 +171,8 @@ export function parseCommandLine(
     memoryPlan: planMemory(systemBytesMax, processBytesMax, environment.runtimeBytes),
   };
   const fitted = { ...values, ...sharesOf(machine, parsed.value) };
-  return { type: "run", config: buildConfig({ values: fitted, given, rest }, identity, timing, dataDir, machine) };
+  const config = buildConfig({ values: fitted, given, rest }, identity, timing, dataDir, machine);
+  return { type: "run", config: { ...config, hub: hub.value } };
 }
 
 /** Returns the limits that follow from the node's memory. Flags on the command line keep their values. */
@@ -267,10 +271,10 @@ function buildConfig(
   timing: RaftTiming,
   dataDir: string,
   machine: Machine,
-): Config {
+): Omit<Config, "hub"> {
   const { cpus, systemBytesMax, processBytesMax, memoryBytesMax, memoryPlan } = machine;
   const logLevel = logLevels.find((level) => level === values["raft-log-level"].toUpperCase());
-  return Object.freeze<Config>({
+  return Object.freeze<Omit<Config, "hub">>({
     dataDir,
     nodeId: nodeId(identity.nodeId),
     httpAddress: Object.freeze(identity.httpAddress),
@@ -308,7 +312,7 @@ function buildConfig(
     bootstrapExpect: notNegative(values["bootstrap-expect"]),
     bootstrapExpectTimeoutMs: toMs(values["bootstrap-expect-timeout"]),
     connectTimeoutMs: toMs(values["cluster-connect-timeout"]),
-    voter: !values["raft-non-voter"],
+    voter: !values["raft-non-voter"] && values.hub === "",
     isOutboundOnly: values["raft-outbound-only"],
     nodeTls: nodeTls(values),
     compressSnapshots: values["compress-snap-transport"],

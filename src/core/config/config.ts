@@ -160,6 +160,8 @@ export interface Config {
   readonly voter: boolean;
   /** Whether this read replica has no Raft port. `raftAdvertised` is then its `outboundAddress`. */
   readonly isOutboundOnly: boolean;
+  /** Null unless this node is a guest. */
+  readonly hub: HubConfig | null;
   /** Null: no TLS between nodes. */
   readonly nodeTls: NodeTlsConfig | null;
   /** Whether databases are compressed when they are sent to other nodes. */
@@ -246,4 +248,13 @@ export interface Config {
   /** Files for profiles of the whole run; null: none. */
   readonly cpuProfileFile: string | null;
   readonly heapProfileFile: string | null;
+}
+
+/** How a guest reaches the cluster whose database it copies. */
+export interface HubConfig {
+  /** Starts with `ws://` or `wss://`. */
+  readonly url: string;
+  readonly tokenFile: string;
+  /** Null: the system's authorities. */
+  readonly caFile: string | null;
 }

@@ -1,11 +1,12 @@
 /** config: option table, flags, help; files that flags name. */
-export { type Address, isUnspecifiedIp, parseAddress } from "./address.ts";
+export { type Address, isLoopback, isUnspecifiedIp, parseAddress } from "./address.ts";
 export { type CommandLine, defaultDir, exposedKeyError, parseCommandLine, versionLine } from "./command-line.ts";
 export type {
   Config,
   DiscoveryConfig,
   ExtensionPack,
   HttpTlsConfig,
+  HubConfig,
   LogLevel,
   NodeTlsConfig,
   OtlpConfig,

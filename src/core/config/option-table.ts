@@ -168,6 +168,18 @@ const cluster = {
     "As a read replica, listen on no Raft port and only dial out, for a device behind NAT or on a metered link.",
     { ours: true },
   ),
+  hub: string("", "URL", "Run as a guest: keep a copy of the cluster at this URL, without being a member.", {
+    ours: true,
+  }),
+  "hub-token": string(
+    "",
+    "FILE",
+    "File with this guest's token, which needs the permission replicate; reloaded when it changes.",
+    { ours: true },
+  ),
+  "hub-ca-cert": string("", "FILE", "PEM file of the CA certificates that verify -hub, instead of the system's.", {
+    ours: true,
+  }),
   "raft-reap-node-timeout": duration(0n, "Time before the leader removes an unreachable voter; disabled by default."),
   "raft-reap-read-only-node-timeout": duration(
     0n,

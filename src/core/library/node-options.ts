@@ -104,6 +104,12 @@ export interface NodeOptions {
   readonly raftNonVoter?: boolean | undefined;
   /** `-raft-outbound-only`: As a read replica, listen on no Raft port and only dial out, for a device behind NAT or on a metered link. */
   readonly raftOutboundOnly?: boolean | undefined;
+  /** `-hub`: Run as a guest: keep a copy of the cluster at this URL, without being a member. */
+  readonly hub?: string | undefined;
+  /** `-hub-token`: File with this guest's token, which needs the permission replicate; reloaded when it changes. */
+  readonly hubToken?: string | undefined;
+  /** `-hub-ca-cert`: PEM file of the CA certificates that verify -hub, instead of the system's. */
+  readonly hubCaCert?: string | undefined;
   /** `-raft-reap-node-timeout`: Time before the leader removes an unreachable voter; disabled by default. */
   readonly raftReapNodeTimeout?: string | undefined;
   /** `-raft-reap-read-only-node-timeout`: Time before the leader removes an unreachable read replica; disabled by default. */

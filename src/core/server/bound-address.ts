@@ -6,6 +6,3 @@ export function boundAddress({ host }: Address, port: number): string {
   const shown = host === "" || host === "0.0.0.0" ? "::" : host;
   return shown.includes(":") ? `[${shown}]:${port}` : `${shown}:${port}`;
 }
-
-/** Returns whether only this machine can reach a listener. */
-export const isLoopback = ({ host }: Address): boolean => /^(?:(?:.+\.)?localhost|127(?:\.\d+){3}|::1)$/i.test(host);

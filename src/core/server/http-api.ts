@@ -14,11 +14,11 @@ import {
   type ProcessMemory,
 } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
-import { type Config, isUnspecifiedIp } from "../config/mod.ts";
+import { type Config, isLoopback, isUnspecifiedIp } from "../config/mod.ts";
 import type { AcceptGuest, HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
-import { boundAddress, isLoopback } from "./bound-address.ts";
+import { boundAddress } from "./bound-address.ts";
 import { listenError } from "./error-hints.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";

@@ -12,6 +12,7 @@ import {
   present,
 } from "../base/mod.ts";
 import { createJoinAddresses, type JoinAddresses } from "../cluster/discovery/mod.ts";
+import type { HubFollower } from "../cluster/guest/mod.ts";
 import {
   apiUrlOf,
   type Identity,
@@ -24,7 +25,7 @@ import {
   settlePeers,
 } from "../cluster/host/mod.ts";
 import type { FormationOutcome } from "../cluster/membership/mod.ts";
-import type { Config } from "../config/mod.ts";
+import type { Config, HubConfig } from "../config/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
 import { delay, type Logger, type Process, type RuntimePorts } from "../ports/mod.ts";
 import { BatchWriter, QueuedWrites } from "../requests/queue/mod.ts";
@@ -106,6 +107,11 @@ interface NodeFailure {
   readonly message: string;
 }
 
+interface PeerAccess {
+  readonly network: Network;
+  readonly keys: ClusterKeys | null;
+}
+
 export type NodeExit = Outcome<null, NodeFailure>;
 
 /**
@@ -141,6 +147,8 @@ export class NodeServer {
   #opening: Promise<void> = Promise.resolve();
   #isSuperseded = false;
   #network: Network | null = null;
+  /** Null unless this node is a guest. */
+  #followHub: ((host: NodeHost) => HubFollower) | null = null;
   #listener: ClientListener | null = null;
   /** Null until the credentials are known. */
   #api: HttpApiOptions | null = null;
@@ -326,16 +334,9 @@ export class NodeServer {
     const webhook = await this.#webhook.load(config);
     if (!webhook.ok) return { type: "configuration", message: webhook.error };
     const hasher = await createHasher();
-    const openedKeys = await openClusterKeys(ports, config, this.#log);
-    if (!openedKeys.ok) return { type: "configuration", message: openedKeys.error };
-    const keys: ClusterKeys | null = openedKeys.value;
-    const warning = keys === null ? exposureWarning(config) : null;
-    if (warning !== null) this.#say(warning);
-    const keyFailure = keys === null && isMarkedSecured(ports.files, config) ? this.#lacksKey() : null;
-    if (keyFailure !== null) return keyFailure;
-    const security = await securePeers(ports, config, keys, this.#log);
-    if (!security.ok) return { type: "configuration", message: security.error };
-    const network = await this.#createNetwork(hasher, security.value);
+    const peers = await (config.hub === null ? this.#prepareMember(hasher) : this.#prepareGuest(config.hub, hasher));
+    if (!peers.ok) return { type: "configuration", message: peers.error };
+    const { network, keys } = peers.value;
     this.#network = network;
     const usesDatabases = (): boolean =>
       this.#host?.isOpen !== true || this.#host.store.settings.current.databases === true;
@@ -364,6 +365,40 @@ export class NodeServer {
     return null;
   }
 
+  async #prepareMember(hasher: Hasher): Promise<Outcome<PeerAccess>> {
+    const ports = this.#ports;
+    const config = this.#config;
+    const openedKeys = await openClusterKeys(ports, config, this.#log);
+    if (!openedKeys.ok) return openedKeys;
+    const keys = openedKeys.value;
+    const warning = keys === null ? exposureWarning(config) : null;
+    if (warning !== null) this.#say(warning);
+    const keyFailure = keys === null && isMarkedSecured(ports.files, config) ? this.#lacksKey() : null;
+    if (keyFailure !== null) return failed(keyFailure.message);
+    const security = await securePeers(ports, config, keys, this.#log);
+    return security.ok ? done({ network: await this.#createNetwork(hasher, security.value), keys }) : security;
+  }
+
+  async #prepareGuest(hub: HubConfig, hasher: Hasher): Promise<Outcome<PeerAccess>> {
+    const { HubFollower, HubNetwork, readHubAccess } = await import("../cluster/guest/mod.ts");
+    const access = readHubAccess(this.#ports.files, hub);
+    if (!access.ok) return access;
+    const network = new HubNetwork();
+    this.#followHub = (host) =>
+      new HubFollower(host, {
+        hub,
+        access: access.value,
+        ownerId: present(this.#dir, "the data directory is open").identity.ownerId,
+        network,
+        ports: { ...this.#ports, hasher },
+        log: this.#log,
+        waitsForHub: this.#threads === "onDemand",
+        stopping: this.#stopping.signal,
+        failed: (error) => this.#breakOff(error),
+      });
+    return done({ network, keys: null });
+  }
+
   /** Called when the data turns out to be secured with a key that this node lacks. A node without ports exposes nothing, and goes on. */
   #lacksKey(): NodeFailure | null {
     this.#missingKey ??= { error: missingKeyError(this.#config, this.#log) };
@@ -381,7 +416,7 @@ export class NodeServer {
   /** Opens the ports for other nodes and for clients. */
   async #listen(network: Network, credentials: NodeCredentials, keys: ClusterKeys | null): Promise<NodeFailure | null> {
     const config = this.#config;
-    if (!this.#closedPorts.includes("raft") && !config.isOutboundOnly) {
+    if (!this.#closedPorts.includes("raft") && !config.isOutboundOnly && config.hub === null) {
       const { listenToPeers } = await import("./network.ts");
       const { process: system } = this.#ports;
       const peers = await listenToPeers(network, config, system.os);
@@ -398,6 +433,7 @@ export class NodeServer {
       host: () => this.#clientService.openHost,
       failed: (error) => this.#handlerFailed(error),
       acceptGuest: (socket) => {
+        if (this.#services !== null) return this.#services.guests.accept(socket);
         socket.close();
         return { received: () => undefined, drained: () => undefined, closed: () => undefined };
       },
@@ -482,6 +518,7 @@ export class NodeServer {
       service: this.service,
       ports,
       hasher,
+      connectionsMax: this.#listener?.connectionsMax ?? 0,
       log,
       isRestoring: () => this.#backups.isRestoring,
       backedUp: () => this.#clientService.backedUp(),
@@ -505,10 +542,11 @@ export class NodeServer {
   /** Forms or joins the cluster, once the data directory is open. */
   async #form(): Promise<void> {
     const services = present(this.#services, "the host was started");
-    const { statementForwarder, leaderWatch, formation, reaper, maintenance, host, local, joinAddresses } = services;
+    const { statementForwarder, leaderWatch, reaper, maintenance, host, local, joinAddresses } = services;
+    const formation = this.#followHub?.(host) ?? services.formation;
     // On Bun, loading SQLite later would have to wait while a client's long read is being optimized.
     if (services.tokens !== null) void host.shortReads.load(true);
-    else
+    else if (!host.cluster.isGuest)
       watchForTokens(host, () => {
         const failure = this.#lacksKey();
         if (failure === null) return;

@@ -16,14 +16,14 @@ import {
 } from "../cluster/membership/mod.ts";
 import { snapshotCalls } from "../cluster/replication/mod.ts";
 import { SharedSettings } from "../cluster/settings/mod.ts";
-import type { Config } from "../config/mod.ts";
+import { type Config, isLoopback } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { ActivityMonitor, type ClusterOperations, IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
 import { housekeeper, type Service } from "../service/mod.ts";
 import type { DifferenceScope } from "../storage/work/mod.ts";
 import { MeasuredMemory } from "../storage/work/mod.ts";
-import { isLoopback } from "./bound-address.ts";
+import { Guests } from "./guests/mod.ts";
 import {
   ClusterWorkload,
   DatabaseIdentities,
@@ -50,6 +50,8 @@ interface NodeServicesOptions {
   readonly joinAddresses: JoinAddresses;
   readonly ports: Pick<RuntimePorts, "clock" | "compression" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
+  /** The limit on HTTP connections. */
+  readonly connectionsMax: number;
   readonly log: Logger;
   readDirectly(sql: string): Promise<readonly object[] | null>;
   /** True until the initial restore has finished. */
@@ -99,6 +101,7 @@ export class NodeServices {
   readonly probes: NodeProbes;
   readonly formation: Formation;
   readonly peers: PeerService;
+  readonly guests: Guests;
   readonly leave: GracefulLeave;
   readonly reaper: MemberReaper;
   readonly maintenance: Maintenance;
@@ -225,6 +228,9 @@ export class NodeServices {
         ...host.rowChanges.calls,
       },
     });
+    const { hasher, connectionsMax } = options;
+    const guestPorts = { clock, timers, hasher, compression: ports.compression, entropy: ports.entropy };
+    this.guests = new Guests(this, { config, ports: guestPorts, log, connectionsMax });
     this.leave = new GracefulLeave(this, config, clock, timers);
     this.maintenance = new Maintenance(
       config,

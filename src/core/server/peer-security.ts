@@ -1,8 +1,7 @@
 import { Certificates, type ClusterKeys, readNodeTls } from "../auth/mod.ts";
 import { done, type Outcome } from "../base/mod.ts";
-import type { Config } from "../config/mod.ts";
+import { type Config, isLoopback } from "../config/mod.ts";
 import type { Logger, Peers, PeerTls, RuntimePorts } from "../ports/mod.ts";
-import { isLoopback } from "./bound-address.ts";
 
 /** How this node connects to other nodes. */
 export interface PeerSecurity {

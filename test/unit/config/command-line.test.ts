@@ -380,6 +380,7 @@ describe("the settings", () => {
       connectTimeoutMs: 30_000,
       voter: true,
       isOutboundOnly: false,
+      hub: null,
       nodeTls: null,
       compressSnapshots: false,
       removeShutdown: false,

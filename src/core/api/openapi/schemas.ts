@@ -162,7 +162,7 @@ const administration: Members = {
   },
   NewToken: closed(
     object(
-      { perms: listOf(choice(...clientPermissions)) },
+      { perms: listOf(choice(...clientPermissions, "replicate")) },
       { tables: tokenTables, db: databaseName, expires: string, subject: string },
     ),
   ),

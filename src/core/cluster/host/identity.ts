@@ -96,6 +96,8 @@ export const memberObjects = (members: readonly Member[]): readonly object[] =>
 /** A node's ID, and what its data directory says about its cluster without reading the log. */
 export interface Identity {
   readonly id: NodeId;
+  /** The ID that the data directory belongs to. It differs from `id` only on a guest whose directory was a member's. */
+  readonly ownerId: NodeId;
   /** 16 random hex digits, created with the data directory. They go into the ID of any cluster that this node bootstraps. */
   readonly nonce: string;
   /** ID of the cluster in `configuration`, or null. The log's newest membership entry takes precedence. */
@@ -130,7 +132,10 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   files.makeDir(dir);
   const stored = readCurrent(files, config.dataDir);
   if (!stored.ok) return stored;
-  const own = chooseId(config, stored.value?.id ?? null);
+  const nonce = stored.value?.nonce ?? makeNonce(ports.entropy);
+  // A guest must never find itself among the members, whatever they are called.
+  const guestId = config.hub === null ? null : nodeId(`guest-${nonce}`);
+  const own = chooseId(config, stored.value?.id ?? guestId);
   if (!own.ok) return own;
   const { id, notices } = own.value;
   const peers = readPeers(files, `${dir}/peers.json`, id);
@@ -138,7 +143,6 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   const members = peers.value ?? stored.value?.members ?? [];
   const checked = configuration(withOwnAddress(members, id, config.raftAdvertised.text));
   if (!checked.ok) return checked;
-  const nonce = stored.value?.nonce ?? makeNonce(ports.entropy);
   // A new directory must not keep an ID with which no cluster would have room for it.
   const self = { id, address: config.raftAdvertised.text, voter: true, dataDirId: nonce };
   const sizeError = memberListError(
@@ -155,7 +159,8 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   discardSuperseded(files, config.dataDir);
   if (forced !== null) notices.push(`cluster configuration set from ${dir}/peers.json`);
   return done({
-    id,
+    id: guestId ?? id,
+    ownerId: id,
     nonce,
     clusterId,
     configuration: forced ?? checked.value,
@@ -234,6 +239,7 @@ const makeNonce = (entropy: Entropy): string => randomHex(entropy, 8);
 /** Chooses the node's ID. A data directory keeps its first ID forever, even one that was only the node's address by default. */
 function chooseId(config: Config, stored: NodeId | null): Outcome<{ id: NodeId; notices: string[] }> {
   if (stored === null || stored === config.nodeId) return done({ id: config.nodeId, notices: [] });
+  if (config.hub !== null) return done({ id: stored, notices: [] });
   if (config.nodeId !== config.raftAdvertised.text)
     return failed(
       `node ID is ${config.nodeId}, but this data directory belongs to node ${stored}: use -node-id ${stored}`,

@@ -31,6 +31,7 @@ import {
 import type { DifferenceScope } from "../../storage/work/mod.ts";
 import { DiskWatch, type FromEngine, SqlMemory, type ToBackground, type ToEngine } from "../../storage/work/mod.ts";
 import {
+  type CommittedEntries,
   type FileEraser,
   type FullDisk,
   type LogFeed,
@@ -138,7 +139,7 @@ export class NodeHost implements RequestContext {
     this.#options = options;
     this.#identity = identity;
     this.network = options.network;
-    this.cluster = new ClusterState(identity.id, identity.configuration);
+    this.cluster = new ClusterState(identity.id, identity.configuration, config.hub !== null);
     this.cluster.watch(() => this.#store?.otherReaders?.changed());
     new LeadershipLog(this.cluster, options.log, config.raftLogLevel);
     this.metrics = options.metrics;
@@ -387,6 +388,10 @@ export class NodeHost implements RequestContext {
     return this.#replication.committedLog;
   }
 
+  get committedEntries(): CommittedEntries {
+    return this.#replication.committedEntries;
+  }
+
   get rowChanges(): RowFeed {
     return this.#replication.rows;
   }
@@ -430,14 +435,14 @@ export class NodeHost implements RequestContext {
     });
   }
 
-  /** Handles a Raft message from a peer. */
-  receive(message: Message, batch: EntryPayload | null): void {
+  /** Handles a Raft message from a peer. `ageMs` is for one that reached a guest through a lagging node. */
+  receive(message: Message, batch: EntryPayload | null, ageMs = 0): void {
     this.#lifeCycle.guard(() => {
       if (this.#store === null || this.cluster.isShutDown) return;
       if (message.type === "pre-vote") void this.#followMove(message);
       if (this.#replacement.isRunning || !this.#historyCheck.admits(message)) return;
       const isContradicted = this.node.isContradictedBy(message);
-      if (!isContradicted && !this.node.mayLoseEntriesTo(message)) this.#replication.receive(message, batch);
+      if (!isContradicted && !this.node.mayLoseEntriesTo(message)) this.#replication.receive(message, batch, ageMs);
       else if (this.#survivorCopy === this.node.commitIndex) {
         if (isContradicted) this.#discardData();
         else this.#replication.receive(message, batch);

@@ -41,7 +41,7 @@ export function raftSettings(config: Config, id: NodeId): RaftSettings {
     transferTicks: candidateTimeoutTicks,
     diskStallTicks: Math.max(electionTimeoutTicks, ticks(diskStallMs)),
     quietHeartbeatTicks: ticks(quietHeartbeatMs),
-    isQuiet: config.isOutboundOnly,
+    isQuiet: config.isOutboundOnly || config.hub !== null,
   };
   return { options, tickMs };
 }

@@ -2,12 +2,13 @@ import { isOutboundAddress } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 import type { CallResult, PeerNetwork } from "../../peers/transport/mod.ts";
-import { type Ability, lacksAbility, type NodeAddress, outboundAbilities } from "../../peers/wire/mod.ts";
+import { type Ability, abilities, lacksAbility, type NodeAddress, outboundAbilities } from "../../peers/wire/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 import type { AbilitiesByMember, AbilityFile } from "./ability-file.ts";
 
 /** Interval at which a member is asked again, until it has the abilities. */
 const askIntervalMs = 5_000;
+const guestIntervalMs = 60_000;
 const askMsMax = 2_000;
 const wanted = [
   "log-differences",
@@ -75,6 +76,13 @@ export class CommonAbility {
   /** Resolves when a member that was never asked has answered or failed to. Null if there is none. */
   get asking(): Promise<void> | null {
     return [...this.#answers.values()].find(({ first }) => first)?.first ?? null;
+  }
+
+  /** The abilities that this node and all voters have, or null while some voter's are unknown. */
+  get ofVoters(): readonly string[] | null {
+    const voters = [...this.#answers.values()].filter(({ isReplica }) => !isReplica);
+    if (voters.some(({ names }) => names === null)) return null;
+    return abilities.filter((ability) => voters.every(({ names }) => names?.includes(ability)));
   }
 
   /** Returns the abilities that a read replica is known to have without asking it now, or null. */
@@ -157,7 +165,7 @@ export class CommonAbility {
     if (answer.names === null) answer.first = first;
     await first;
     while (!wanted.every((ability) => answer.names?.includes(ability))) {
-      await delay(timers, askIntervalMs, signal);
+      await delay(timers, this.#node.cluster.isGuest ? guestIntervalMs : askIntervalMs, signal);
       if (signal.aborted || this.#answers.get(keyOf(member)) !== answer) return;
       await ask();
     }

@@ -1,5 +1,6 @@
 /** cluster/replication: entries and snapshots sent to and received from other nodes. */
 
+export type { CommittedEntries } from "./committed-entries.ts";
 export type { FullDisk } from "./full-disk.ts";
 export type { LogFeed } from "./log-feed.ts";
 export { decodeConfiguration, memberListError, supersedes } from "./membership-codec.ts";
@@ -8,4 +9,4 @@ export { type FileEraser, Replication } from "./replication.ts";
 export type { RowFeed } from "./row-feed.ts";
 export { snapshotCalls } from "./snapshot-calls.ts";
 export type { FetchedSnapshot } from "./snapshot-receiver.ts";
-export type { SnapshotServer } from "./snapshot-server.ts";
+export type { LentSnapshot, SnapshotServer } from "./snapshot-server.ts";

@@ -15,6 +15,7 @@ import type { EntryFrames, PageList, PageRequest } from "../../storage/pages/mod
 import type { EntryRows } from "../../storage/rows/mod.ts";
 import type { FrameHistory, SettingsHistory } from "../../storage/threads/mod.ts";
 import type { FromBackground, FromEngine, MessageHandlers, ToBackground, ToEngine } from "../../storage/work/mod.ts";
+import { CommittedEntries } from "./committed-entries.ts";
 import { EntrySender } from "./entry-sender.ts";
 import { FullDisk } from "./full-disk.ts";
 import { LogFeed } from "./log-feed.ts";
@@ -120,6 +121,7 @@ const trailingShare = 1.25;
 /** Exchanges entries and snapshots with other nodes. Also holds the cluster's ID. */
 export class Replication {
   readonly committedLog: LogFeed;
+  readonly committedEntries: CommittedEntries;
   readonly rows: RowFeed;
   readonly snapshots: SnapshotServer;
   readonly disk: FullDisk;
@@ -153,7 +155,7 @@ export class Replication {
       this.#host.dispatch({ type: "truncated", ticket, lastIndex });
     },
     "log-compacted": (message) => this.#host.dispatch(message),
-    entries: ({ ticket, entries }) => this.#sender.entriesRead(ticket, entries),
+    entries: ({ ticket, entries }) => (ticket < 0 ? this.committedEntries : this.#sender).entriesRead(ticket, entries),
     "snapshot-described": ({ ticket, snapshot }) => this.snapshots.described(ticket, snapshot),
     "snapshot-installed": ({ ticket, entryFrames, settings }) => {
       this.logged({ ticket, frames: [entryFrames] });
@@ -189,6 +191,7 @@ export class Replication {
     this.#host = host;
     this.#clusterId = clusterId;
     this.#trailingEntries = Math.floor(trailingShare * checkpointEntries);
+    this.committedEntries = new CommittedEntries((ask) => host.toEngine(ask));
     this.#sender = new EntrySender(network, (ask) => host.toEngine(ask), cacheBytesMax);
     // Prefer the address that the peer itself reports: it may have moved, and a joining node knows no members yet.
     const addressOf = (id: NodeId): string | null => network.addressOf(id) ?? cluster.addressOf(id);
@@ -259,9 +262,9 @@ export class Replication {
   }
 
   /** Dispatches a peer's message, or drops it while its image file is still being downloaded. The sender will retry. */
-  receive(message: Message, batch: EntryPayload | null): void {
+  receive(message: Message, batch: EntryPayload | null, ageMs = 0): void {
     const bodies = this.#receiver.bodiesFor(message, batch);
-    const nowMs = this.#host.clock.monotonicMs();
+    const nowMs = this.#host.clock.monotonicMs() - ageMs;
     if (bodies !== undefined) this.#host.dispatch({ type: "received", message, bodies, nowMs });
   }
 
@@ -283,6 +286,7 @@ export class Replication {
   committed(through: LogIndex): void {
     this.committedLog.committed();
     this.rows.commit(through);
+    this.committedEntries.committed();
   }
 
   /** Records entries that the engine has appended (see `UncommittedItems.logged`). */
@@ -348,7 +352,7 @@ export class Replication {
   /** Returns the index after which a checkpoint must keep entries in the log, for followers that lag or may come to. */
   keepAfter(through: LogIndex): LogIndex {
     const { cluster, node } = this.#host;
-    if (cluster.others.length === 0) return through;
+    if (cluster.others.length === 0 && !this.committedEntries.areWanted) return through;
     let after = Math.max(0, through - this.#trailingEntries);
     for (const { matchIndex } of node.raftStatus.peers) if (matchIndex < after) after = matchIndex;
     // Entries before an erasure contain pages of dropped databases, so a follower that far behind gets a snapshot instead.
@@ -365,6 +369,7 @@ export class Replication {
   /** Releases snapshots that are not in use any more, since they delay checkpoints. */
   check(): void {
     if (this.snapshots.isIdle) return;
+    this.snapshots.checkLent(this.#host.settings().current.erasure ?? logIndex(0));
     const { role, peers } = this.#host.node.raftStatus;
     this.snapshots.check(role === "leader" && peers.every(({ state }) => state !== "snapshot"));
   }

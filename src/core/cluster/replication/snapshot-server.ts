@@ -41,6 +41,15 @@ interface PinnedSnapshot {
 
 type Pages = Uint8Array<ArrayBuffer>;
 
+/** A snapshot that guests copy. The node takes it back whenever it gets in the way. */
+export interface LentSnapshot {
+  /** Null if the snapshot can't be read. */
+  readonly shape: Promise<SnapshotShape | null>;
+  pages(ask: PageRequest): Promise<Pages | null>;
+  isReleased(): boolean;
+  release(): void;
+}
+
 /** A read in flight on a worker thread. */
 interface PendingRead {
   /** Null for pages of an image file, which need no pin. */
@@ -50,6 +59,8 @@ interface PendingRead {
 
 /** An unused snapshot is released after this time. */
 const idleMsMax = 30_000;
+/** Two chunks take half of this on the slowest link. */
+const lentIdleMsMax = 60_000;
 /** Shorter timeout once every follower has the snapshot. Not zero, because a duplicate offer may still be in flight. */
 const doneMs = 1_000;
 /** Maximum concurrent reads for peers, of up to 240 KiB each. One downloading node keeps up to 16 in flight. */
@@ -70,6 +81,7 @@ export class SnapshotServer implements Snapshots {
   readonly #offered = new Map<LogIndex, PinnedSnapshot>();
   /** Opened on this node. */
   readonly #opened = new Set<PinnedSnapshot>();
+  readonly #lent = new Set<PinnedSnapshot>();
   readonly #describes = new Map<number, (shape: SnapshotShape | null) => void>();
   readonly #reads = new Map<number, PendingRead>();
   /** The last index that could not be described, because it ends in the middle of a multi-entry transaction that never completed. */
@@ -84,7 +96,7 @@ export class SnapshotServer implements Snapshots {
   }
 
   get isIdle(): boolean {
-    return this.#offered.size === 0 && this.#opened.size === 0;
+    return this.#offered.size === 0 && this.#opened.size === 0 && this.#lent.size === 0;
   }
 
   // Local snapshots
@@ -141,6 +153,7 @@ export class SnapshotServer implements Snapshots {
 
   #close(snapshot: PinnedSnapshot): void {
     this.#opened.delete(snapshot);
+    this.#lent.delete(snapshot);
     this.#release(snapshot);
   }
 
@@ -153,7 +166,10 @@ export class SnapshotServer implements Snapshots {
 
   /** Resolves with null if the snapshot can't be read here. */
   describe(index: LogIndex, term: Term): Promise<SnapshotShape | null> {
-    if (this.#use(index) === null) return Promise.resolve(null);
+    return this.#use(index) === null ? Promise.resolve(null) : this.#describe(index, term);
+  }
+
+  #describe(index: LogIndex, term: Term): Promise<SnapshotShape | null> {
     return new Promise((resolve) => {
       const ticket = ++this.#lastId;
       this.#describes.set(ticket, (shape) => {
@@ -206,6 +222,33 @@ export class SnapshotServer implements Snapshots {
     return snapshot;
   }
 
+  // Snapshots for guests
+
+  lend(index: LogIndex, term: Term): LentSnapshot | null {
+    const host = this.#host;
+    if (this.#isClosed || !host.canPin(index)) return null;
+    const snapshot = this.#pin(index);
+    this.#lent.add(snapshot);
+    host.watch();
+    return {
+      shape: this.#describe(index, term),
+      pages: async (ask) => {
+        snapshot.usedMs = host.nowMs();
+        return snapshot.isReleased ? null : this.#read(snapshot, (id) => host.readPages(id, index, ask));
+      },
+      isReleased: () => snapshot.isReleased,
+      release: () => this.#close(snapshot),
+    };
+  }
+
+  /** Takes back the snapshots that are unused, hold back too much of the log, or contain databases that were erased at `erasure`. */
+  checkLent(erasure: LogIndex): void {
+    for (const snapshot of this.#lent) {
+      const isUnused = this.#host.nowMs() - snapshot.usedMs >= lentIdleMsMax;
+      if (isUnused || snapshot.index < erasure || this.#isOutgrown(snapshot)) this.#close(snapshot);
+    }
+  }
+
   // Replies from the worker threads
 
   described(ticket: number, shape: SnapshotShape | null): void {
@@ -256,9 +299,10 @@ export class SnapshotServer implements Snapshots {
     this.#isClosed = true;
     this.#closed.resolve();
     for (const read of this.#reads.values()) read.resolve(null);
-    for (const snapshot of [...this.#offered.values(), ...this.#opened]) this.#release(snapshot);
+    for (const snapshot of [...this.#offered.values(), ...this.#opened, ...this.#lent]) this.#release(snapshot);
     this.#offered.clear();
     this.#opened.clear();
+    this.#lent.clear();
   }
 
   #pin(index: LogIndex): PinnedSnapshot {

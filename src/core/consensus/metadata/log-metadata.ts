@@ -320,3 +320,6 @@ export class LogMetadata {
     return null;
   }
 }
+
+/** Read-only access to the metadata. */
+export type LogView = Pick<LogMetadata, "base" | "termAt" | "configurationAt" | "slice" | "bytesAfter">;

@@ -17,4 +17,4 @@ export {
   votersOf,
 } from "./configuration.ts";
 export { type EntryId, type EntryRange, lastOf, rangeError, rangeFrom, type TermRun } from "./entry-range.ts";
-export { LogMetadata, type LogSummary, type Snapshot } from "./log-metadata.ts";
+export { LogMetadata, type LogSummary, type LogView, type Snapshot } from "./log-metadata.ts";

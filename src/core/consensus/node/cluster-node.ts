@@ -2,6 +2,7 @@ import { assert, type LogIndex, type RequestId, term } from "../../base/mod.ts";
 import {
   type AppendEntries,
   eraOf,
+  type LogView,
   type Message,
   Raft,
   type RaftInput,
@@ -92,6 +93,15 @@ export class ClusterNode {
 
   get lastIndex(): LogIndex {
     return this.#log.lastIndex;
+  }
+
+  get logMetadata(): LogView {
+    return this.#raft.log;
+  }
+
+  /** True while committed entries or a snapshot are on their way to this node's disk. */
+  get isApplying(): boolean {
+    return this.#raft.isFetching || this.#raft.commitIndex > this.commitIndex;
   }
 
   get checkpointIndex(): LogIndex {

@@ -1,4 +1,4 @@
-import { type LogIndex, logIndex, type NodeId, type Term, term } from "../../base/mod.ts";
+import { type LogIndex, logIndex, type NodeId, outboundAddress, type Term, term } from "../../base/mod.ts";
 import { type Configuration, type Member, memberOf, type RoleName } from "../raft/mod.ts";
 import type { NodeEffect } from "./node-effect.ts";
 
@@ -18,15 +18,21 @@ export class ClusterState {
   joining: Member | null = null;
   /** Where an outbound-only replica's last search has found the leader, if anywhere. It overrides the configuration, which may be old. */
   foundLeader: Pick<Member, "id" | "address"> | null = null;
+  /** Whether this node follows the cluster without being a member. */
+  readonly isGuest: boolean;
   readonly #listeners = new Set<() => void>();
 
-  constructor(id: NodeId, configuration: Configuration) {
+  constructor(id: NodeId, configuration: Configuration, isGuest = false) {
+    this.isGuest = isGuest;
     this.id = id;
     this.configuration = configuration;
   }
 
-  /** This node's entry in the configuration, or null if it is not a member. */
+  /** This node's entry in the configuration, or null if it is not a member. A guest with a copy passes for a read replica. */
   get own(): Member | null {
+    const { id } = this;
+    if (this.isGuest && this.configuration.members.length > 0)
+      return { id, address: outboundAddress(id), voter: false };
     return memberOf(this.configuration, this.id) ?? null;
   }
 

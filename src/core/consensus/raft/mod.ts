@@ -13,6 +13,7 @@ export {
   isOtherDataDir,
   isVoter,
   type LogSummary,
+  type LogView,
   lastOf,
   type Member,
   memberOf,

@@ -1,4 +1,5 @@
 /** The entry point: dispatches each input to the rule that handles it, and collects the outputs. */
+
 import {
   assert,
   type LogIndex,
@@ -10,6 +11,7 @@ import {
   term,
   unreachable,
 } from "../../base/mod.ts";
+import type { LogView } from "../metadata/mod.ts";
 import {
   type Configuration,
   type EntryRange,
@@ -299,6 +301,15 @@ export class Raft {
 
   get commitIndex(): LogIndex {
     return this.#started.commitIndex;
+  }
+
+  get log(): LogView {
+    return this.#started.log;
+  }
+
+  /** Whether the host has been told to download a snapshot, and has not reported back yet. */
+  get isFetching(): boolean {
+    return this.#started.fetching !== null;
   }
 
   /** Returns the term of the entry at `index`, or null if the log doesn't contain it. */

@@ -12,6 +12,7 @@ import {
   type GroupFrame,
   type HeadValue,
   unpackReplies,
+  writeValue,
 } from "../wire/mod.ts";
 import { bodySinkOf } from "./body-sink.ts";
 import { CallBatcher } from "./call-batcher.ts";
@@ -318,9 +319,11 @@ export class CallClient implements ConnectionEvents {
       at += bodyBytes;
       const call = this.#calls.get(id);
       if (call === undefined) continue;
-      if (!(call instanceof StatementsCall) || call.incoming !== null) return "a reply to a different call";
+      if (call.name !== "statements" || call.incoming !== null) return "a reply to a different call";
       this.#finish(call, "answered");
-      call.answered({ type: "json", served, statements }, body);
+      const value = { type: "json", served, statements } as const;
+      if (call instanceof StatementsCall) call.answered(value, body);
+      else call.answer(writeValue("statements", value), body);
     }
     this.#batcher.answered(answers.value.length);
     return null;

@@ -6,6 +6,7 @@ import {
   type CallFrame,
   type CallName,
   type CallValues,
+  chunkBytesMax,
   decodeCallFrame,
   encodeCallFrame,
   encodeReasonCode,
@@ -111,6 +112,8 @@ class ActiveCall {
   readonly extend: (timeoutMs: number) => void;
   /** Size of the request's body, if it was sent as bytes. */
   bodyBytes = 0;
+  /** The memory of a reply that is sent in chunks. */
+  replyBytes = 0;
   incoming: IncomingBody | null = null;
   outgoing: OutgoingBody | null = null;
   #controller: AbortController | null = null;
@@ -147,10 +150,18 @@ export class CallServer {
   readonly #calls = new Map<number, ActiveCall>();
   /** Holds small replies until the next flush. */
   readonly #batcher = new ReplyBatcher((frame, bodies) => this.#send(frame, bodies));
+  readonly #requestBytesMax: number;
   #bodyBytes = 0;
+  #replyBytes = 0;
   #lastId = 0;
 
-  constructor(connection: PeerConnection, from: NodeAddress, answerer: CallHandler) {
+  constructor(
+    connection: PeerConnection,
+    from: NodeAddress,
+    answerer: CallHandler,
+    requestBytesMax: number = collectedBytesMax,
+  ) {
+    this.#requestBytesMax = requestBytesMax;
     this.#connection = connection;
     this.#from = from;
     this.#handler = answerer;
@@ -158,6 +169,11 @@ export class CallServer {
 
   get isBusy(): boolean {
     return this.#calls.size > 0;
+  }
+
+  /** The memory of the bodies of calls and replies in progress. */
+  get heldBytes(): number {
+    return this.#bodyBytes + this.#replyBytes;
   }
 
   /** Returns a protocol error, or null. */
@@ -204,8 +220,11 @@ export class CallServer {
         return null;
       case "chunk":
         return entry.incoming?.chunk(tail) ?? null;
-      case "end":
-        return entry.incoming?.end() ?? null;
+      case "end": {
+        const { incoming } = entry;
+        entry.incoming = null;
+        return incoming?.end() ?? null;
+      }
       case "broken":
         entry.incoming?.fail(frame.reason);
         return null;
@@ -277,6 +296,13 @@ export class CallServer {
 
   /** If a limit is reached, sends the caller an error and returns null. */
   #admit(id: number, bodyBytes: number): ActiveCall | null {
+    if (bodyBytes > this.#requestBytesMax) {
+      this.#fail(id, {
+        type: "refused",
+        message: `the request has ${bodyBytes} bytes, but the limit is ${this.#requestBytesMax}`,
+      });
+      return null;
+    }
     // A single body may exceed the limit.
     const isFull = this.#bodyBytes > 0 && this.#bodyBytes + bodyBytes > bodyBytesMax;
     if (this.#calls.size >= callsMax || isFull) {
@@ -333,7 +359,7 @@ export class CallServer {
     if (answer.type === "failed") this.#fail(id, answer.error);
     else if (answer.type === "unanswered")
       this.#send({ type: "unanswered", id, reason: answer.reason }, encodeReasonCode(answer.code));
-    else if (name === "statements" && isJson(answer.value) && body instanceof Uint8Array && isShort(body)) {
+    else if (name === "statements" && isBatchable(answer.value) && body instanceof Uint8Array && isShort(body)) {
       this.#batcher.add(id, answer.value, body);
       this.#connection.requestFlush();
     } else {
@@ -342,6 +368,8 @@ export class CallServer {
       this.#send({ type: "answer", id, body: form, value: writeValue(name, answer.value) }, whole);
       if (whole !== undefined && answer.isOwned === true) freeBytes(whole);
       if (body !== null && whole === undefined) {
+        entry.replyBytes = body instanceof Uint8Array ? body.length : chunkBytesMax;
+        this.#replyBytes += entry.replyBytes;
         entry.outgoing = new OutgoingBody(
           body,
           bodySinkOf(this.#connection, id, () => this.#finish(entry)),
@@ -360,7 +388,10 @@ export class CallServer {
 
   /** Removes a finished call, ignoring the rest of its body. */
   #finish(entry: ActiveCall): void {
-    if (this.#calls.delete(entry.id)) this.#bodyBytes -= entry.bodyBytes;
+    if (this.#calls.delete(entry.id)) {
+      this.#bodyBytes -= entry.bodyBytes;
+      this.#replyBytes -= entry.replyBytes;
+    }
     entry.incoming?.fail("answered");
   }
 
@@ -369,5 +400,5 @@ export class CallServer {
   }
 }
 
-const isJson = (value: CallValues[CallName]): value is Extract<StatementsValue, { type: "json" }> =>
-  "type" in value && value.type === "json";
+const isBatchable = (value: CallValues[CallName]): value is Extract<StatementsValue, { type: "json" }> =>
+  "type" in value && value.type === "json" && value.index === undefined;

@@ -65,6 +65,8 @@ interface Refusal {
 export interface Handshake {
   /** First bytes of the dialler. Null for the acceptor. */
   readonly first: { readonly bytes: Uint8Array<ArrayBuffer>; readonly hello: HeadValue } | null;
+  /** If true, headers are screened before they are decoded, and frames stay as small as a hello until `allowFrames`. */
+  readonly isUntrusted?: boolean;
   /** Checks the bytes before the first frame. Returns the rest of the chunk. */
   checkStart(chunk: Uint8Array): Outcome<Uint8Array, HandshakeFailure>;
   /** Handles the other end's hello, and returns the reply to send. A refused dialler closes the connection itself. */

@@ -1,4 +1,5 @@
-import type { CallResult } from "./call-types.ts";
+import type { CallArguments, CallName } from "../wire/mod.ts";
+import type { CallOptions, CallResult } from "./call-types.ts";
 import { noTraffic } from "./network-counters.ts";
 import type { Network, NetworkStats } from "./peer-network.ts";
 
@@ -11,7 +12,7 @@ export class NoNetwork implements Network {
 
   async listen(): Promise<void> {}
 
-  addressOf(): null {
+  addressOf(): string | null {
     return null;
   }
 
@@ -39,13 +40,17 @@ export class NoNetwork implements Network {
     return bytes.slice();
   }
 
-  async call(): Promise<typeof unsent> {
+  async call<N extends CallName>(
+    _address: string,
+    _name: N,
+    _args: CallArguments[N],
+    _options: CallOptions,
+  ): Promise<CallResult<N>> {
     return unsent;
   }
 
-  statements(...[, , , settle]: Parameters<Network["statements"]>): void {
-    const result: CallResult<"statements"> = unsent;
-    settle(result);
+  statements(...[address, args, options, settle]: Parameters<Network["statements"]>): void {
+    void this.call(address, "statements", args, options).then(settle);
   }
 
   secure(): void {}

@@ -11,6 +11,7 @@ import {
   helloBytesMax,
   helloPayload,
   helloTimeoutMs,
+  isPlainHead,
   unpackHead,
 } from "../wire/mod.ts";
 import type { ConnectionFault, Handshake, HandshakeFailure, Peer } from "./handshake.ts";
@@ -66,6 +67,8 @@ export interface ConnectionEvents {
    * because more is about to come.
    */
   beforeFlush(): boolean;
+  /** Frames have been passed to the socket. */
+  flushed?(): void;
   /** The send buffer is empty. */
   drained(): void;
   /** Returns true while a call waits for the other end. */
@@ -134,6 +137,11 @@ export class PeerConnection implements PeerSocketEvents {
     return this.#writer.bytes + this.#pacer.waitingBytes + (this.#socket?.unsentBytes ?? 0);
   }
 
+  /** The memory of the frame that is arriving. */
+  get arrivingBytes(): number {
+    return this.#reader.heldBytes;
+  }
+
   /** Number of flushes so far. The next flush sends what is written now. */
   get flushes(): number {
     return this.#flushes;
@@ -149,9 +157,13 @@ export class PeerConnection implements PeerSocketEvents {
     return this.#ports.congestion.isPresent;
   }
 
-  /** A tunnel has keepalives of its own, which cost fewer bytes. */
+  /** Tunnels and guests have keepalives of their own, which cost fewer bytes, and their links always count as slow. */
+  get #isFrugal(): boolean {
+    return this.#peer?.lane === "tunnel" || this.#peer?.lane === "guest";
+  }
+
   get #isChecked(): boolean {
-    return this.#peer?.lane !== "tunnel" && this.#socket?.isTunneled !== true;
+    return !this.#isFrugal && this.#socket?.isTunneled !== true;
   }
 
   /** Notes that the peer has answered on another connection. */
@@ -195,9 +207,13 @@ export class PeerConnection implements PeerSocketEvents {
     if (this.#state !== "handshake" || first === null) return;
     this.#awaitHello();
     this.#stopScouts = this.#startScouts?.();
-    this.#send(first.bytes);
+    if (first.bytes.length > 0) this.#send(first.bytes);
     this.#writer.write(first.hello, helloPayload);
     this.#flush();
+  }
+
+  allowFrames(bytesMax: number): void {
+    this.#reader.bytesMax = bytesMax;
   }
 
   /** Copies the header and the payload. The connection must be open. */
@@ -311,7 +327,7 @@ export class PeerConnection implements PeerSocketEvents {
   }
 
   #measure(chunkBytes: number): void {
-    if (this.#peer?.release !== "current" || this.#peer.lane === "tunnel") return;
+    if (this.#peer?.release !== "current" || this.#isFrugal) return;
     const speed = this.#gauge.received(chunkBytes, this.#reader.isInsideFrame, this.#receivedAtMs);
     if (speed !== null) this.#writeSoon(speedReports[speed]);
   }
@@ -326,6 +342,7 @@ export class PeerConnection implements PeerSocketEvents {
   }
 
   #receive(head: Uint8Array, tail: Uint8Array<ArrayBuffer>): string | null {
+    if (this.#handshake.isUntrusted === true && !isPlainHead(head)) return "an invalid frame header";
     const unpacked = unpackHead(head);
     if (this.#state === "handshake") {
       this.#receiveHello(unpacked.ok ? unpacked.value : null, tail);
@@ -366,7 +383,7 @@ export class PeerConnection implements PeerSocketEvents {
     this.#stopScouts?.();
     this.#peer = peer;
     this.#state = "open";
-    this.#reader.bytesMax = frameBytesMax;
+    if (this.#handshake.isUntrusted !== true) this.allowFrames(frameBytesMax);
     this.#events.connected(peer);
   }
 
@@ -419,6 +436,7 @@ export class PeerConnection implements PeerSocketEvents {
   #flush(): void {
     this.#flushes++;
     for (const part of this.#writer.take()) this.#pacer.send(part);
+    this.#events.flushed?.();
   }
 
   #send(bytes: Uint8Array<ArrayBuffer>): void {

@@ -43,5 +43,14 @@ export const abilities: readonly string[] = known;
 /** The abilities of every release that can run as an outbound-only replica. Such a node can't be asked before it is a member. */
 export const outboundAbilities: readonly string[] = known.slice(0, known.indexOf("tunnels") + 1);
 
+/** What a guest needs to store and read a hub's log. Unlike a member, one without them holds up nothing, and is refused. */
+export const guestAbilities: readonly Ability[] = [
+  "row-changes",
+  "databases",
+  "tokens",
+  "vector-indexes",
+  "split-differences",
+];
+
 export const lacksAbility = ({ id, address }: NodeAddress): string =>
   `node ${id} at ${address} runs a version of quolite that is too old for this: ${protocolTexts.upgradeFirst}`;

@@ -21,6 +21,7 @@ import type {
   StatementsValue,
   WorkloadQuestion,
 } from "./calls.ts";
+import { readGuestPosition, readHubUpdate, writeGuestPosition, writeHubUpdate } from "./guest-messages.ts";
 import type { HeadValue } from "./head.ts";
 import { HeadReader } from "./head-reader.ts";
 
@@ -247,6 +248,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
     write: ({ checksum, file, ask }) => [checksum, file, ...writePageRequest(ask)],
     read: (reader) => ({ checksum: reader.uint64(), file: reader.fileName(), ask: readPageRequest(reader) }),
   },
+  follow: { write: writeGuestPosition, read: readGuestPosition },
   rows: {
     write: ({ after, bytesMax }) => [...writePosition(after), bytesMax],
     read: (reader) => ({ after: readPosition(reader), bytesMax: reader.natural() }),
@@ -265,6 +267,8 @@ const statementsValueCodec: Codec<StatementsValue> = {
         ...(value.code.startsWith("IDEMPOTENCY_") ? [value.code] : []),
       ];
     if (value.type === "error") return [value.type, value.message];
+    if (value.index !== undefined)
+      return [value.type, value.served, value.statements, value.isReplayed === true, value.index];
     return [value.type, value.served, value.statements, ...(value.isReplayed ? [true] : [])];
   },
   read(reader) {
@@ -275,6 +279,7 @@ const statementsValueCodec: Codec<StatementsValue> = {
         served: reader.flag(),
         statements: reader.natural(),
         ...(!reader.isAtEnd && { isReplayed: reader.flag() }),
+        ...(!reader.isAtEnd && { index: reader.index() }),
       };
     if (type === "error") return errorReply(failureOfText(reader.text()));
     const text = { type, status: readStatus(reader), message: reader.text(), served: reader.flag() };
@@ -368,6 +373,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   },
   "snapshot-ask": nothing,
   "image-ask": nothing,
+  follow: { write: writeHubUpdate, read: readHubUpdate },
   rows: {
     write: (value) => [value.type, ...(value.type === "pieces" ? writePosition(value.end) : [value.after])],
     read(reader) {

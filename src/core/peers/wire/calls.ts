@@ -4,6 +4,7 @@ import type { BodyFormat, ErrorReply, StatementEndpoint, StatementOptions, TextR
 import type { SnapshotShape } from "../../storage/files/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
+import type { GuestPosition, HubUpdate } from "./guest-messages.ts";
 import type { ReasonCode } from "./reasons.ts";
 
 /** Address of a node for other nodes. */
@@ -70,7 +71,14 @@ export interface ForwardAttempt {
  * whole. `served` tells whether the response names the node that served it, and `statements` counts the request's statements.
  */
 export type StatementsValue =
-  | { readonly type: "json"; readonly served: boolean; readonly statements: number; readonly isReplayed?: boolean }
+  | {
+      readonly type: "json";
+      readonly served: boolean;
+      readonly statements: number;
+      readonly isReplayed?: boolean;
+      /** Only for a guest: an index at which the request's writes are visible. */
+      readonly index?: LogIndex;
+    }
   | (Omit<TextReply, "servedBy"> & { readonly served: boolean })
   | ErrorReply;
 
@@ -191,6 +199,8 @@ export interface CallArguments {
   readonly "image-ask": { readonly checksum: bigint; readonly file: string; readonly ask: PageRequest };
   /** Asks for the row changes after a position. The reply's body contains them (`encodePiece`). */
   readonly rows: { readonly after: RowPosition; readonly bytesMax: number };
+  /** Asks for what comes after a guest's copy. Only guests make this call. */
+  readonly follow: GuestPosition;
 }
 
 export type CallName = keyof CallArguments;
@@ -236,6 +246,7 @@ export interface CallValues {
   readonly "snapshot-ask": Nothing;
   readonly "image-ask": Nothing;
   readonly rows: RowsValue;
+  readonly follow: HubUpdate;
 }
 
 /** Reason why a call had no effect. */

@@ -73,6 +73,11 @@ export class FrameReader {
     return this.#prefixFilled > 0;
   }
 
+  /** The memory that the incomplete frame takes. */
+  get heldBytes(): number {
+    return this.#head.length + this.#tail.length;
+  }
+
   /** Takes ownership of the chunk. All frames of the previous chunk must have been read. */
   feed(chunk: Uint8Array): void {
     this.#chunk = chunk;

@@ -17,9 +17,10 @@ export const rejectionPauseMs = (rejections: number): number => Math.min(2_000 *
 
 /**
  * Purpose of a connection. `raft`: the dialler sends Raft's messages. `call`: the dialler makes calls. `tunnel`: the dialler is an
- * outbound-only replica, and the connection carries others in both directions.
+ * outbound-only replica, and the connection carries others in both directions. `guest`: a guest makes calls over a WebSocket, which has a
+ * hello of its own.
  */
-export type Lane = "raft" | "call" | "tunnel";
+export type Lane = "raft" | "call" | "tunnel" | "guest";
 
 /** First message of the dialler. */
 export interface Hello {

@@ -8,6 +8,7 @@ import {
   type Message,
   noConfiguration,
   rangeError,
+  type Snapshot,
   type TermRun,
 } from "../../consensus/raft/mod.ts";
 import type { ImageEntry } from "../../storage/files/mod.ts";
@@ -54,10 +55,8 @@ export function encodeMessage(message: Message, images: readonly ImageEntry[] | 
       const { success, prevLogIndex, matchIndex, hintIndex, hintTerm, round } = message;
       return [code, from, to, term, success, prevLogIndex, matchIndex, hintIndex, hintTerm, round];
     }
-    case "install-snapshot": {
-      const { snapshot } = message;
-      return [code, from, to, term, snapshot.index, snapshot.term, encodeConfiguration(snapshot.configuration)];
-    }
+    case "install-snapshot":
+      return [code, from, to, term, ...encodeSnapshot(message.snapshot)];
     case "install-snapshot-response":
       return [code, from, to, term, message.matchIndex];
     case "timeout-now":
@@ -116,11 +115,7 @@ export function decodeMessage(head: unknown): Outcome<DecodedMessage> {
       };
       break;
     case codes["install-snapshot"]:
-      message = {
-        type: "install-snapshot",
-        ...envelope,
-        snapshot: { index: reader.index(), term: reader.term(), configuration: readConfiguration(reader) },
-      };
+      message = { type: "install-snapshot", ...envelope, snapshot: readSnapshot(reader) };
       break;
     case codes["install-snapshot-response"]:
       message = { type: "install-snapshot-response", ...envelope, matchIndex: reader.index() };
@@ -134,14 +129,14 @@ export function decodeMessage(head: unknown): Outcome<DecodedMessage> {
   return reader.finish({ message, images });
 }
 
-const encodeRange = ({ first, runs, bytes, configurations }: EntryRange): HeadValue => [
+export const encodeRange = ({ first, runs, bytes, configurations }: EntryRange): HeadValue => [
   first,
   runs.flatMap((run) => [run.first, run.term]),
   bytes,
   configurations.map(encodeConfiguration),
 ];
 
-function readRange(reader: HeadReader): EntryRange {
+export function readRange(reader: HeadReader): EntryRange {
   reader.enter();
   const first = reader.index();
   const runs: TermRun[] = [];
@@ -159,6 +154,18 @@ function readRange(reader: HeadReader): EntryRange {
   }
   return range;
 }
+
+export const encodeSnapshot = ({ index, term, configuration }: Snapshot): readonly HeadValue[] => [
+  index,
+  term,
+  encodeConfiguration(configuration),
+];
+
+export const readSnapshot = (reader: HeadReader): Snapshot => ({
+  index: reader.index(),
+  term: reader.term(),
+  configuration: readConfiguration(reader),
+});
 
 const encodeConfiguration = ({ index, configuration: of }: IndexedConfiguration): HeadValue => [
   index,

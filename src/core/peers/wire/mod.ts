@@ -1,5 +1,5 @@
 /** peers/wire: encodes and decodes the messages between nodes. */
-export { type Ability, abilities, lacksAbility, outboundAbilities } from "./abilities.ts";
+export { type Ability, abilities, guestAbilities, lacksAbility, outboundAbilities } from "./abilities.ts";
 export {
   type BodyForm,
   bodyWindowBytes,
@@ -35,6 +35,18 @@ export type {
 } from "./calls.ts";
 export { FrameReader, frameBytesMax } from "./frame.ts";
 export { FrameWriter } from "./frame-writer.ts";
+export {
+  decodeAdmission,
+  decodeGuestHello,
+  encodeAdmission,
+  encodeGuestHello,
+  followMsMax,
+  type GuestHello,
+  type GuestNews,
+  type GuestPosition,
+  type GuestRefusal,
+  type HubUpdate,
+} from "./guest-messages.ts";
 export { type HeadValue, unpackHead } from "./head.ts";
 export {
   decodeHello,
@@ -55,6 +67,7 @@ export {
   releaseIn,
 } from "./hello.ts";
 export { type DecodedMessage, decodeMessage, encodeMessage } from "./message-codec.ts";
+export { isPlainHead } from "./plain-head.ts";
 export {
   decodeReasonCode,
   encodeReasonCode,

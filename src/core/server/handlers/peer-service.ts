@@ -97,6 +97,7 @@ const needs: Needs = {
   "snapshot-ask": () => [],
   "image-ask": () => [],
   rows: () => [],
+  follow: () => [],
 };
 
 function forStatements({ endpoint }: CallArguments["statements"]): readonly Permission[] {
@@ -257,6 +258,7 @@ export class PeerService {
       stepdown: (call) => this.#stepdown(call),
       join: (call) => this.#join(call),
       notify: (call) => this.#notify(call),
+      follow: async () => failed({ type: "unsupported" }),
       ...options.images,
     };
   }

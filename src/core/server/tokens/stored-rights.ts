@@ -8,8 +8,8 @@ import { done, failed, type Outcome, parseJson, parseTableRules, rightsOf, type 
 
 const prefix = "restricted:";
 const tablesPrefix = `${prefix}tables=`;
-/** Any other permission would reach data without passing the rules. */
-const restrictable: readonly string[] = ["query", "execute", "ui"];
+/** Any other permission would reach data without passing the rules. For `replicate`, they must hide nothing. */
+const restrictable: readonly string[] = ["query", "execute", "ui", "replicate"];
 
 /** The fields as the token's creator gave them. */
 interface GivenRights {
@@ -20,7 +20,7 @@ interface GivenRights {
 /** Validates the fields `perms` and `tables` of a new token, and returns the column's text. `tables` is null without rules. */
 export function encodeRights(perms: unknown, tables: unknown): Outcome<string> {
   if (!Array.isArray(perms) || perms.length === 0 || !perms.every(isPermission))
-    return failed(`perms must be a list with some of ${clientPermissions.join(", ")}`);
+    return failed(`perms must be a list with some of ${clientPermissions.join(", ")}, replicate`);
   const names = [...new Set<string>(perms)];
   if (tables === null) return done(names.join());
   const rules = parseTableRules(tables);
@@ -37,6 +37,9 @@ function mismatchOf(perms: readonly string[], rules: TableRules): string | null 
   const other = perms.find((name) => !restrictable.includes(name));
   if (other !== undefined) return `such a token can have only the perms ${restrictable.join(", ")}, but not ${other}`;
   const { named, others } = rightsOf(rules);
+  const hidesTables = [others, ...named.values()].some((allowed) => !allowed.has("read"));
+  if (hidesTables && perms.includes("replicate"))
+    return 'replicate copies every table, so the rules need "*", and each of them needs read';
   const actions = [others, ...named.values()].flatMap((allowed) => [...allowed]);
   if (actions.length === 0) return 'the rules allow nothing: list an action, as in {"readings":["insert"]}';
   // Writes can use `read` without `query`, for their conditions.

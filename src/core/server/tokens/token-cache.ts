@@ -27,8 +27,8 @@ export class TokenCache implements TokenFinder {
   /** By hash. It is replaced instead of cleared, so that a lookup from before a withdrawal fills the discarded one. */
   #tokens = new Map<string, Cached>();
   #checked: { readonly epoch: string | undefined; readonly index: LogIndex; readonly atMs: number } | null = null;
+  readonly catchUp: () => Promise<boolean> = shared(() => this.#source.catchUp());
   readonly #check = shared(() => this.#readEpoch());
-  readonly #catchUp = shared(() => this.#source.catchUp());
 
   constructor(source: TokenSource) {
     this.#source = source;
@@ -68,7 +68,7 @@ export class TokenCache implements TokenFinder {
     const rows = await this.#source.read("hash = ?", hash);
     if (rows === null) return "unavailable";
     const [row] = rows;
-    if (row === undefined && mayBeNew) return (await this.#catchUp()) ? this.#load(hash, false) : "unavailable";
+    if (row === undefined && mayBeNew) return (await this.catchUp()) ? this.#load(hash, false) : "unavailable";
     if (row === undefined || !isSealed(this.#source.keys, row)) return "nobody";
     const { name, perms, db, expires } = row;
     const untilMs = expires ?? Number.POSITIVE_INFINITY;

@@ -31,6 +31,10 @@ export function parseTerms(body: unknown, nowMs: number): Outcome<Terms> {
     return failed(`db: ${databaseNameError("")}`);
   if (subject !== null && (typeof subject !== "string" || !/^[^\p{C}]{1,512}$/u.test(subject)))
     return failed("subject must be a string of 1 to 512 printable characters");
+  const replicates = decodeRights(rights.value).perms.includes("replicate");
+  if (replicates && db !== null) return failed("replicate copies all databases, so such a token can't have db");
+  if (replicates && subject !== null)
+    return failed("a guest needs a secret, so a token with replicate can't have subject");
   const afterMs = expires === null ? done(null) : durationWithin("expires", expires, lifetimeMs);
   if (!afterMs.ok) return afterMs;
   return done({

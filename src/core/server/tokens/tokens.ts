@@ -1,4 +1,10 @@
-import { type ClusterKeys, hashOfSecret, hashOfSubject, type KeyedCredentials } from "../../auth/mod.ts";
+import {
+  type ClusterKeys,
+  hashOfSecret,
+  hashOfSubject,
+  type KeyedCredentials,
+  type Recognition,
+} from "../../auth/mod.ts";
 import { databaseNameError, type Outcome, unreachable } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { CommonAbility } from "../../cluster/membership/mod.ts";
@@ -82,9 +88,18 @@ export class Tokens {
         return reply.type === "json" && reply.failure === null;
       },
     });
-    credentials.useTokens({ find: (...wanted) => (context.host.isOpen ? this.#cache.find(...wanted) : "unavailable") });
+    credentials.useTokens(this);
     keys.onChange(() => this.changed());
     context.host.cluster.watch(() => void this.#maintain());
+  }
+
+  find(hash: string, mayBeNew: boolean): Recognition | Promise<Recognition> {
+    return this.#context.host.isOpen ? this.#cache.find(hash, mayBeNew) : "unavailable";
+  }
+
+  /** Resolves to whether this node now has every earlier commit. Concurrent callers share one round. */
+  catchUp(): Promise<boolean> {
+    return this.#cache.catchUp();
   }
 
   /** Call after the keys have changed, or after a load. */

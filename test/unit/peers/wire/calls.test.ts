@@ -55,6 +55,14 @@ const ask = { first: 257, hashes: new BigUint64Array([0n, 1n, 2n ** 64n - 1n]) }
 
 const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "node-meta": {},
+  follow: {
+    clusterId: "0123456789abcdef",
+    currentTerm: term(3),
+    index: logIndex(9),
+    term: term(2),
+    checksum: 2n ** 63n,
+    state: "busy",
+  },
   "read-index": { term: term(3) },
   statements: {
     endpoint: "request",
@@ -212,6 +220,31 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   ],
   "snapshot-ask": [{}],
   "image-ask": [{}],
+  follow: (
+    [
+      { type: "none" },
+      {
+        type: "entries",
+        entries: { first: logIndex(9), runs: [{ first: logIndex(9), term: term(2) }], bytes: [64], configurations: [] },
+      },
+      {
+        type: "snapshot",
+        snapshot: {
+          index: logIndex(9),
+          term: term(2),
+          configuration: { index: logIndex(0), configuration: { members: [] } },
+        },
+      },
+    ] as const
+  ).map((news) => ({
+    leader: nodeId("a"),
+    term: term(3),
+    commitIndex: logIndex(9),
+    ageMs: 5,
+    redialSpreadMs: 10,
+    isOtherHistory: false,
+    news,
+  })),
 };
 
 function tryCall<N extends CallName>(name: N): void {

@@ -1,0 +1,41 @@
+import type { LogIndex } from "../../base/mod.ts";
+import type { EntryBatch } from "../../storage/files/mod.ts";
+import type { ToEngine } from "../../storage/work/mod.ts";
+
+/** The committed entries in the wire format, for replication outside Raft. */
+export class CommittedEntries {
+  /** Once set, checkpoints leave the latest entries in the log, even on a node without other members. */
+  areWanted = false;
+  readonly #toEngine: (message: ToEngine) => void;
+  readonly #watchers = new Set<() => void>();
+  readonly #reads = new Map<number, (batch: EntryBatch | null) => void>();
+  /** Negative, so as not to collide with the tickets of `EntrySender`. */
+  #lastTicket = 0;
+
+  constructor(toEngine: (message: ToEngine) => void) {
+    this.#toEngine = toEngine;
+  }
+
+  /** Calls `committed` in the middle of each commit, so it must only schedule its work. */
+  watch(committed: () => void): void {
+    this.#watchers.add(committed);
+  }
+
+  /** Reads at least one entry on the engine's thread. Resolves to null if the log no longer has the first. */
+  read(from: LogIndex, through: LogIndex, bytesMax: number): Promise<EntryBatch | null> {
+    return new Promise((resolve) => {
+      const ticket = --this.#lastTicket;
+      this.#reads.set(ticket, resolve);
+      this.#toEngine({ type: "read-entries", ticket, from, through, bytesMax });
+    });
+  }
+
+  entriesRead(ticket: number, batch: EntryBatch | null): void {
+    this.#reads.get(ticket)?.(batch);
+    this.#reads.delete(ticket);
+  }
+
+  committed(): void {
+    for (const watcher of this.#watchers) watcher();
+  }
+}

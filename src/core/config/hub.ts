@@ -1,0 +1,57 @@
+import { done, failed, type Outcome } from "../base/mod.ts";
+import { type Address, isLoopback } from "./address.ts";
+import type { HubConfig } from "./config.ts";
+import type { ParsedFlags } from "./flag-parser.ts";
+import { type OptionName, optionTable } from "./option-table.ts";
+
+/** What only a member can do. */
+const memberFlags: readonly OptionName[] = [
+  "join",
+  "join-as",
+  "bootstrap-expect",
+  "disco-mode",
+  "cluster-key",
+  "node-cert",
+  "raft-cluster-remove-shutdown",
+  "replicate",
+  "auto-backup",
+  "auto-restore",
+  "restore-from",
+  "cdc-config",
+];
+
+const urlPattern = /^(?:ws|http)(s?):\/\/((\[[\da-f:.]+\]|[^\s/:@?#[\]]+)(?::(\d{1,5}))?(?:[/?][^\s#]*)?)$/i;
+
+/** Validates the flags of a guest. Returns null for any other node. */
+export function hubOf(
+  { values, given }: ParsedFlags<typeof optionTable>,
+  httpAddress: Address,
+): Outcome<HubConfig | null> {
+  // An unset shell variable must not turn a guest into a database of its own.
+  if (!given.has("hub")) {
+    const stray = (["hub-token", "hub-ca-cert"] as const).find((name) => given.has(name));
+    return stray === undefined ? done(null) : failed(`-${stray} needs -hub`);
+  }
+  const url = webSocketUrlOf(values.hub);
+  if (!url.ok) return url;
+  const { "hub-token": tokenFile, "hub-ca-cert": caFile } = values;
+  if (tokenFile === "") return failed("-hub needs -hub-token, a file with a token that has the permission replicate");
+  if (/^ql[atn]_[\da-f]{32}/.test(tokenFile)) return failed("-hub-token must be the path of a file, not a token");
+  if (caFile !== "" && url.value.startsWith("ws:")) return failed("-hub-ca-cert needs a -hub with wss:// or https://");
+  const conflict = memberFlags.find((name) => values[name] !== optionTable[name].initial);
+  if (conflict !== undefined) return failed(`-${conflict} is for members of a cluster, so it can't be used with -hub`);
+  if (!isLoopback(httpAddress) && values.auth === "" && !values["http-verify-client"])
+    return failed(
+      "a guest can't verify the cluster's tokens, so its -http-addr must be on localhost, or it needs -auth",
+    );
+  return done({ url: url.value, tokenFile, caFile: caFile || null });
+}
+
+function webSocketUrlOf(text: string): Outcome<string> {
+  const [, secure, rest, host = "", port = "1"] = urlPattern.exec(text) ?? [];
+  if (secure === undefined || Number(port) > 65_535)
+    return failed("-hub must be a URL without credentials, such as wss://hub.example.com");
+  if (secure === "" && !isLoopback({ host: host.replace(/^\[|\]$/g, "") }))
+    return failed("-hub must start with wss:// or https:// unless it is on localhost, so that the token is encrypted");
+  return done(`ws${secure.toLowerCase()}://${rest}`);
+}

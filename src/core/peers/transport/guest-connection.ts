@@ -1,0 +1,154 @@
+import { type NodeId, outboundAddress, present } from "../../base/mod.ts";
+import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
+import { type CallName, chunkBytesMax, encodeAdmission, type GuestHello, type GuestRefusal } from "../wire/mod.ts";
+import { type CallHandler, CallServer } from "./call-server.ts";
+import type { IncomingCall, OutgoingReply } from "./call-types.ts";
+import { acceptGuestHandshake } from "./guest-handshake.ts";
+import { Congestion } from "./liveness.ts";
+import { noTraffic } from "./network-counters.ts";
+import { type ConnectionEvents, type ConnectionPorts, type Ending, PeerConnection } from "./peer-connection.ts";
+
+/** A chunk of a body or a batch of calls, with its header. */
+const frameBytesMax = 2 * chunkBytesMax;
+/** An estimate of the memory that a call in progress takes without its body. */
+const callBytes = 4096;
+/** A guest may send about 4,000 frames and calls, or 32 MB, a second. Beyond that, the hub stops reading for a while. */
+const costMs = { frame: 0.25, byte: 1 / 32_000 } as const;
+const burstMs = 100;
+/** A refused guest closes the connection itself, once it has read the reason. */
+const refusalMsMax = 5_000;
+
+export type GuestPorts = Pick<ConnectionPorts, "clock" | "timers" | "hasher" | "compression">;
+
+export interface GuestEvents {
+  /** Must be followed by `admit` or `refuse`. */
+  greeted(hello: GuestHello): void;
+  /** `heldBytes` may have changed. */
+  buffered(): void;
+  ended(ending: Ending): void;
+}
+
+/** The hub's end of a guest's connection. It shares no state with the connections between members, and carries only calls. */
+export class GuestConnection implements PeerSocketEvents {
+  readonly #ports: GuestPorts;
+  readonly #socket: PeerSocket;
+  readonly #events: GuestEvents;
+  readonly #counters = noTraffic();
+  readonly #connection: PeerConnection;
+  #server: CallServer | null = null;
+  /** The memory of the calls whose handlers still run, which they do even after a cancellation. */
+  #runningBytes = 0;
+  /** The time until which the guest has used up its share of the hub's attention. */
+  #spentUntilMs = 0;
+  #cancelPause: (() => void) | null = null;
+
+  constructor(ports: GuestPorts, socket: PeerSocket, events: GuestEvents) {
+    this.#ports = ports;
+    this.#socket = socket;
+    this.#events = events;
+    let hello: GuestHello | null = null;
+    const handshake = acceptGuestHandshake((heard) => {
+      hello = heard;
+    });
+    const connectionEvents: ConnectionEvents = {
+      connected: () => events.greeted(present(hello, "the hello has opened the connection")),
+      frame: (head, tail) => (this.#server === null ? "a frame before the welcome" : this.#server.frame(head, tail)),
+      beforeFlush: () => {
+        this.#server?.leaving();
+        return false;
+      },
+      flushed: () => events.buffered(),
+      drained: () => this.#server?.drained(),
+      isBusy: () => false,
+      ended: (ending) => {
+        this.#cancelPause?.();
+        this.#server?.end(ending.reason);
+        events.ended(ending);
+      },
+    };
+    const own = { ...ports, counters: this.#counters, congestion: new Congestion(ports.clock), arriving: () => {} };
+    this.#connection = new PeerConnection(own, handshake, Number.POSITIVE_INFINITY, connectionEvents);
+    this.#connection.attach(socket);
+  }
+
+  get remoteAddress(): string {
+    return this.#socket.remoteAddress;
+  }
+
+  get isOver(): boolean {
+    return this.#connection.isOver;
+  }
+
+  get receivedBytes(): number {
+    return this.#counters.bytesReceived;
+  }
+
+  /** The memory that this guest's requests and unsent replies take. */
+  get heldBytes(): number {
+    if (this.isOver) return this.#runningBytes;
+    const callsBytes = Math.max(this.#runningBytes, this.#server?.heldBytes ?? 0);
+    return callsBytes + this.#connection.arrivingBytes + this.#connection.unsentBytes;
+  }
+
+  /** Begins to serve calls, which come from a node with this name whatever the guest says. */
+  admit(name: NodeId, bodyBytesMax: number, handler: CallHandler): void {
+    const counting: CallHandler = { ...handler, called: (_, call) => this.#called(handler, call) };
+    const from = { id: name, address: outboundAddress(name) };
+    this.#server = new CallServer(this.#connection, from, counting, bodyBytesMax);
+    this.#connection.allowFrames(frameBytesMax);
+    this.#connection.write(encodeAdmission({ type: "welcome", name }));
+  }
+
+  refuse(refusal: GuestRefusal): void {
+    this.#connection.write(encodeAdmission(refusal));
+    this.#ports.timers.after(refusalMsMax, () => this.end(refusal.reason), "background");
+  }
+
+  end(reason: string): void {
+    this.#connection.end({ reason, type: "lost" });
+  }
+
+  received(bytes: Uint8Array<ArrayBuffer>): void {
+    const { length } = bytes;
+    const framesBefore = this.#counters.framesReceived;
+    this.#connection.received(bytes);
+    const frames = Math.max(1, this.#counters.framesReceived - framesBefore);
+    this.#charge(frames * costMs.frame + length * costMs.byte);
+    this.#events.buffered();
+  }
+
+  drained(): void {
+    this.#connection.drained();
+    this.#events.buffered();
+  }
+
+  closed(reason: string | null): void {
+    this.#connection.closed(reason);
+  }
+
+  async #called<N extends CallName>(handler: CallHandler, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
+    const bytes = callBytes + (call.body instanceof Uint8Array ? call.body.length : 0);
+    this.#charge(costMs.frame);
+    this.#runningBytes += bytes;
+    try {
+      return await handler.called(call.name, call);
+    } finally {
+      this.#runningBytes -= bytes;
+      this.#events.buffered();
+    }
+  }
+
+  #charge(spentMs: number): void {
+    const { clock, timers } = this.#ports;
+    const nowMs = clock.monotonicMs();
+    this.#spentUntilMs = Math.max(this.#spentUntilMs, nowMs) + spentMs;
+    const owedMs = this.#spentUntilMs - nowMs;
+    if (owedMs <= burstMs || this.#cancelPause !== null || this.isOver) return;
+    this.#socket.pause(true);
+    this.#cancelPause = timers.after(owedMs, () => {
+      this.#cancelPause = null;
+      this.#charge(0);
+      if (this.#cancelPause === null) this.#socket.pause(false);
+    });
+  }
+}

@@ -1,0 +1,36 @@
+/** A guest sends its hello, and the hub welcomes or refuses it once it has checked the token. Then the connection carries calls. */
+import { done, failed, type NodeId, nodeId, outboundAddress } from "../../base/mod.ts";
+import { decodeAdmission, decodeGuestHello, encodeGuestHello, type GuestHello } from "../wire/mod.ts";
+import type { Handshake, Peer } from "./handshake.ts";
+
+function opened(id: NodeId): ReturnType<Handshake["receive"]> {
+  const from = { id, address: outboundAddress(id) };
+  const peer: Peer = { release: "current", lane: "guest", clusterId: null, from, to: null };
+  return done({ peer, answer: null, refusal: null });
+}
+
+/** Creates the guest's end. Its `Peer` has the name that the hub has given to the connection. */
+export const dialGuestHandshake = (hello: GuestHello): Handshake => ({
+  first: { bytes: new Uint8Array(0), hello: encodeGuestHello(hello) },
+  checkStart: done,
+  receive(head) {
+    const heard = decodeAdmission(head);
+    if (!heard.ok) return failed({ reason: `expected a hub's welcome, found ${heard.error}`, by: "other" });
+    const admission = heard.value;
+    if (admission.type === "welcome") return opened(admission.name);
+    return failed({ reason: admission.reason, by: admission.type === "refused" ? "node" : "other" });
+  },
+});
+
+/** Creates the hub's end, which leaves the reply to the connection's owner. */
+export const acceptGuestHandshake = (heard: (hello: GuestHello) => void): Handshake => ({
+  first: null,
+  isUntrusted: true,
+  checkStart: done,
+  receive(head) {
+    const hello = decodeGuestHello(head);
+    if (!hello.ok) return failed({ reason: `sent ${hello.error}`, by: "other" });
+    heard(hello.value);
+    return opened(nodeId("guest"));
+  },
+});

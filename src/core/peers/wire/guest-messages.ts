@@ -1,0 +1,130 @@
+/** The handshake between a guest and its hub, and the call `follow`. Readers skip fields that a later release appends to a hello. */
+import type { LogIndex, NodeId, Outcome, Term } from "../../base/mod.ts";
+import type { EntryRange, Snapshot } from "../../consensus/raft/mod.ts";
+import type { HeadValue } from "./head.ts";
+import { HeadReader } from "./head-reader.ts";
+import { encodeRange, encodeSnapshot, readRange, readSnapshot } from "./message-codec.ts";
+
+/** The hub answers `follow` within this time even without news, so the call is also the keepalive. */
+export const followMsMax = 10_000;
+
+export interface GuestHello {
+  readonly secret: string;
+  readonly version: string;
+  readonly abilities: readonly string[];
+}
+
+export interface GuestRefusal {
+  /** `refused` lasts until somebody changes something. `unavailable` passes by itself, and another node may already do. */
+  readonly type: "refused" | "unavailable";
+  readonly reason: string;
+}
+
+export type GuestAdmission = GuestRefusal | { readonly type: "welcome"; readonly name: NodeId };
+
+/** What a guest says about its copy. A lie affects only what that guest is sent. */
+export interface GuestPosition {
+  /** Null without a copy. */
+  readonly clusterId: string | null;
+  /** The latest term that the guest has heard of. */
+  readonly currentTerm: Term;
+  /** The last entry in the copy, and the checksum of the database after it. */
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly checksum: bigint;
+  /** `busy`: it is still working on the last news, and wants no more yet. `contradicted`: the last entries didn't fit its pages. */
+  readonly state: "ready" | "busy" | "contradicted";
+}
+
+export type GuestNews =
+  | { readonly type: "none" }
+  /** Committed entries that follow the guest's position. They are in the reply's body, which may be gzipped. */
+  | { readonly type: "entries"; readonly entries: EntryRange }
+  | { readonly type: "snapshot"; readonly snapshot: Snapshot };
+
+export interface HubUpdate {
+  readonly leader: NodeId | null;
+  readonly term: Term;
+  readonly commitIndex: LogIndex;
+  /** How long ago the answering node was known to have all commits. */
+  readonly ageMs: number;
+  /** If the connection breaks, the guest dials again at a random moment within this time, so that a fleet doesn't arrive at once. */
+  readonly redialSpreadMs: number;
+  /** True if the guest's copy is not an earlier state of the hub's database, as after a restore. */
+  readonly isOtherHistory: boolean;
+  readonly news: GuestNews;
+}
+
+export const encodeGuestHello = ({ secret, version, abilities }: GuestHello): HeadValue => [secret, version, abilities];
+
+export function decodeGuestHello(head: unknown): Outcome<GuestHello> {
+  const reader = new HeadReader(head);
+  const hello = { secret: reader.text(), version: reader.text(), abilities: reader.list(() => reader.text()) };
+  if (!/^[\w.+-]{1,40}$/.test(hello.version)) reader.reject("an invalid version");
+  return finishOpenly(reader, hello);
+}
+
+export const encodeAdmission = (admission: GuestAdmission): HeadValue => [
+  admission.type,
+  admission.type === "welcome" ? admission.name : admission.reason,
+];
+
+export function decodeAdmission(head: unknown): Outcome<GuestAdmission> {
+  const reader = new HeadReader(head);
+  const type = reader.oneOf(["refused", "unavailable", "welcome"]);
+  return finishOpenly(reader, type === "welcome" ? { type, name: reader.id() } : { type, reason: reader.text() });
+}
+
+function finishOpenly<T>(reader: HeadReader, value: T): Outcome<T> {
+  while (!reader.isAtEnd) reader.raw();
+  return reader.finish(value);
+}
+
+export function writeGuestPosition(position: GuestPosition): readonly HeadValue[] {
+  const { clusterId, currentTerm, index, term, checksum, state } = position;
+  return [clusterId, currentTerm, index, term, checksum, state];
+}
+
+export const readGuestPosition = (reader: HeadReader): GuestPosition => ({
+  clusterId: reader.textOrNull(),
+  currentTerm: reader.term(),
+  index: reader.index(),
+  term: reader.term(),
+  checksum: reader.uint64(),
+  state: reader.oneOf(["ready", "busy", "contradicted"]),
+});
+
+export function writeHubUpdate(update: HubUpdate): readonly HeadValue[] {
+  const { leader, term, commitIndex, ageMs, redialSpreadMs, isOtherHistory, news } = update;
+  const fields = [leader, term, commitIndex, ageMs, redialSpreadMs, isOtherHistory, news.type];
+  switch (news.type) {
+    case "none":
+      return fields;
+    case "entries":
+      return [...fields, encodeRange(news.entries)];
+    case "snapshot":
+      return [...fields, ...encodeSnapshot(news.snapshot)];
+  }
+}
+
+export const readHubUpdate = (reader: HeadReader): HubUpdate => ({
+  leader: reader.orNull(() => reader.id()),
+  term: reader.term(),
+  commitIndex: reader.index(),
+  ageMs: reader.natural(),
+  redialSpreadMs: reader.natural(),
+  isOtherHistory: reader.flag(),
+  news: readNews(reader),
+});
+
+function readNews(reader: HeadReader): GuestNews {
+  const type = reader.oneOf(["none", "entries", "snapshot"]);
+  switch (type) {
+    case "none":
+      return { type };
+    case "entries":
+      return { type, entries: readRange(reader) };
+    case "snapshot":
+      return { type, snapshot: readSnapshot(reader) };
+  }
+}

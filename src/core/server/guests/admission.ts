@@ -1,0 +1,47 @@
+import { hasPermission, type Recognition } from "../../auth/mod.ts";
+import { done, failed, isUnchecked, type Outcome } from "../../base/mod.ts";
+import { type GuestHello, type GuestRefusal, guestAbilities } from "../../peers/wire/mod.ts";
+
+/** Leaves room for the connections that a device has lost without the hub noticing yet. */
+const perTokenMax = 4;
+
+export interface AdmissionFacts {
+  readonly hello: Pick<GuestHello, "version" | "abilities">;
+  readonly token: Recognition;
+  /** Whether this node has a leader and a recent copy. */
+  readonly isCurrent: boolean;
+  readonly guestsOfToken: number;
+  readonly guests: number;
+  readonly guestsMax: number;
+}
+
+type Admission = Outcome<string, GuestRefusal>;
+
+export const refused = (reason: string): Admission => failed({ type: "refused", reason });
+export const notCurrent: Admission = failed({ type: "unavailable", reason: "the hub has no leader, or is not ready" });
+
+/** Returns the name of a token that may copy the database. */
+export function judgeToken(token: Recognition): Admission {
+  if (isUnchecked(token)) return notCurrent;
+  if (token === "expired") return refused("the token has expired");
+  if (typeof token === "string") return refused("the hub doesn't know the token, which may have been withdrawn");
+  if (token.database !== undefined)
+    return refused(`the token ${token.name} is bound to one database, but a guest holds them all`);
+  if (!hasPermission(token.permissions, "replicate"))
+    return refused(`the token ${token.name} lacks the permission replicate`);
+  return done(token.name);
+}
+
+/** Returns the name of the token if the guest may connect. */
+export function decideAdmission(facts: AdmissionFacts): Admission {
+  const { hello, guestsMax } = facts;
+  if (!facts.isCurrent) return notCurrent;
+  const token = judgeToken(facts.token);
+  if (!token.ok) return token;
+  if (!guestAbilities.every((ability) => hello.abilities.includes(ability)))
+    return refused(`quolite ${hello.version} is too old to follow this hub: upgrade the device`);
+  if (facts.guestsOfToken >= perTokenMax)
+    return refused(`${perTokenMax} devices already use the token ${token.value}: give each device its own`);
+  if (facts.guests >= guestsMax) return refused(`this node of the hub already has its maximum of ${guestsMax} guests`);
+  return token;
+}

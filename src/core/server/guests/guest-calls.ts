@@ -1,0 +1,119 @@
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import type { CommonAbility } from "../../cluster/membership/mod.ts";
+import { type IncomingCall, isForMembers, membershipProof, type OutgoingReply } from "../../peers/transport/mod.ts";
+import type { CallArguments, CallName, StatementsCallName } from "../../peers/wire/mod.ts";
+import type { PeerService } from "../handlers/mod.ts";
+import type { Guest } from "./guest.ts";
+import { type GuestFeed, notNow } from "./guest-feed.ts";
+import { checkStatements, onlyAtHub } from "./guest-statements.ts";
+
+/** How many calls a guest may have in progress. Each kind has its own limit, so that a device's clients can't hold up its copy. */
+const callsMax = { follow: 1, bulk: 32, other: 1024 } as const;
+type CallKind = keyof typeof callsMax;
+const kinds: { readonly [N in CallName]?: CallKind } = { follow: "follow", "snapshot-ask": "bulk", rows: "bulk" };
+
+export interface CallContext {
+  readonly host: NodeHost;
+  readonly peers: Pick<PeerService, "called">;
+  readonly abilities: Pick<CommonAbility, "ofVoters">;
+  readonly feed: GuestFeed;
+  /** Resolves to whether this node now has every earlier commit. */
+  catchUp(): Promise<boolean>;
+}
+
+type Handler<N extends CallName> = (
+  context: CallContext,
+  guest: Guest,
+  call: IncomingCall<N>,
+) => Promise<OutgoingReply<N>>;
+
+const refusal = (message: string) => ({ type: "failed", error: { type: "refused", message } }) as const;
+/** Makes the guest do without the call, as it would with an older leader. */
+const unsupported = async () => ({ type: "failed", error: { type: "unsupported" } }) as const;
+
+/** The only calls that a guest may make. Those that are otherwise for members reveal nothing that its copy doesn't hold. */
+const handlers: { readonly [N in CallName]?: Handler<N> } = {
+  follow: ({ feed }, guest, { args }) => feed.follow(guest, args),
+  "snapshot-describe": ({ feed }, guest, { args }) => feed.describe(guest, args),
+  "snapshot-ask": ({ feed }, guest, { args }) => feed.pages(guest, args),
+  "snapshot-receipts": unsupported,
+  rows: ({ feed, host }, guest, call) => feed.inBulk(guest, () => host.rowChanges.calls.rows(call)),
+  abilities: async ({ abilities: { ofVoters: names } }) =>
+    names === null ? notNow : { type: "answered", value: { names }, body: null },
+  "read-index": readIndex,
+  "node-meta": atLeader,
+  "keep-capturing": atLeader,
+  identity: atLeader,
+  lease: atLeader,
+  statements,
+  pipeline: statements,
+  databases: statements,
+  once: statements,
+  import: statements,
+  queued: unsupported,
+};
+
+/** Serves the calls of one guest. */
+export class GuestCalls {
+  readonly #context: CallContext;
+  readonly #guest: Guest;
+  readonly #running: Record<CallKind, number> = { follow: 0, bulk: 0, other: 0 };
+
+  constructor(context: CallContext, guest: Guest) {
+    this.#context = context;
+    this.#guest = guest;
+  }
+
+  async serve<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
+    const handler: Handler<N> | undefined = handlers[name];
+    if (handler === undefined || call.body instanceof ReadableStream) return refusal(onlyAtHub);
+    const kind: CallKind = kinds[name] ?? "other";
+    if (this.#running[kind] >= callsMax[kind] || !this.#context.host.isOpen) return notNow;
+    this.#running[kind]++;
+    try {
+      return await handler(this.#context, this.#guest, call);
+    } finally {
+      this.#running[kind]--;
+    }
+  }
+}
+
+async function readIndex({ host, catchUp }: CallContext, { progress }: Guest): Promise<OutgoingReply<"read-index">> {
+  if (!(await catchUp())) return notNow;
+  progress.awaitedIndex = host.node.commitIndex;
+  return { type: "answered", value: { index: progress.awaitedIndex }, body: null };
+}
+
+/** The reply to a write names an index that contains it, for which the device waits so that it reads its own writes. */
+async function statements(
+  context: CallContext,
+  guest: Guest,
+  call: IncomingCall<StatementsCallName>,
+): Promise<OutgoingReply<"statements">> {
+  const { host } = context;
+  const args = checkStatements(call.args, guest.secret);
+  if (!args.ok) return refusal(args.error);
+  const runsHere = host.cluster.role === "leader";
+  const reply = await atLeader(context, guest, call, args.value);
+  if (reply.type !== "answered" || reply.value.type !== "json" || call.args.endpoint === "query") return reply;
+  if (!runsHere) await context.catchUp();
+  guest.progress.awaitedIndex = host.node.commitIndex;
+  return { ...reply, value: { ...reply.value, index: host.node.commitIndex } };
+}
+
+/** Makes one attempt at the leader, which checks the token itself. Retrying is up to the guest. */
+async function atLeader<N extends CallName>(
+  { host, peers }: CallContext,
+  guest: Guest,
+  call: IncomingCall<N>,
+  args: CallArguments[N] = call.args,
+): Promise<OutgoingReply<N>> {
+  const { name, body, deadlineMs, signal } = call;
+  const authorization = isForMembers(name) ? membershipProof(host.clusterId ?? "") : `Bearer ${guest.secret}`;
+  if (host.cluster.role === "leader") return peers.called(name, { ...call, args, authorization, signal });
+  const leader = host.cluster.leaderMember;
+  if (leader === null) return { type: "failed", error: { type: "not-leader", leader } };
+  const options = { timeoutMs: deadlineMs - host.nowMs(), body, authorization, signal };
+  const result = await host.network.call(leader.address, name, args, options);
+  return result.type === "unsent" ? { type: "failed", error: { type: "not-leader", leader: null } } : result;
+}

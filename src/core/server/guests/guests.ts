@@ -1,0 +1,172 @@
+import { hashOfSecret } from "../../auth/mod.ts";
+import { logFields, memoryShare, nodeId, type Outcome } from "../../base/mod.ts";
+import { StopSwitch } from "../../base/streams/mod.ts";
+import type { Config } from "../../config/mod.ts";
+import { GuestConnection, type GuestPorts, type IncomingCall, type OutgoingReply } from "../../peers/transport/mod.ts";
+import type { CallName, GuestHello, GuestRefusal } from "../../peers/wire/mod.ts";
+import { type Entropy, type Logger, type PeerSocket, type PeerSocketEvents, randomHex } from "../../ports/mod.ts";
+import type { Tokens } from "../tokens/mod.ts";
+import { decideAdmission, judgeToken, notCurrent, refused } from "./admission.ts";
+import { type Guest, GuestProgress } from "./guest.ts";
+import { type CallContext, GuestCalls } from "./guest-calls.ts";
+import { GuestFeed, notNow } from "./guest-feed.ts";
+import { GuestMemory } from "./guest-memory.ts";
+
+const guestsMax = 2_000;
+const memoryBytes = { most: 128 * 1024 * 1024, least: 16 * 1024 * 1024 } as const;
+const checkIntervalMs = 1_000;
+const silentChecksMax = 60;
+/** A node without a leader sends its guests away after this many checks, so that a load balancer can give them a better one. */
+const outdatedChecksMax = 10;
+/** A node that is further behind its leader serves no guests. */
+const ageMsMax = 30_000;
+
+/** The parts of an open node that guests use. */
+export interface HubServices extends Pick<CallContext, "host" | "peers" | "abilities"> {
+  /** Null without a cluster key. */
+  readonly tokens: Pick<Tokens, "find" | "catchUp"> | null;
+}
+
+interface GuestsOptions {
+  readonly config: Config;
+  readonly ports: GuestPorts & { readonly entropy: Entropy };
+  readonly log: Logger;
+  /** The limit on the node's HTTP connections, of which guests may take half. */
+  readonly connectionsMax: number;
+}
+
+/** Admits the guests of one node, and ends the connections that must not go on. */
+export class Guests {
+  readonly #services: HubServices;
+  readonly #options: GuestsOptions;
+  readonly #memory: GuestMemory;
+  readonly #admitted = new Map<GuestConnection, Guest>();
+  /** Null until the first guest is admitted. */
+  #context: CallContext | null = null;
+
+  constructor(services: HubServices, options: GuestsOptions) {
+    this.#services = services;
+    this.#options = options;
+    const bytesMax = memoryShare(options.config.memoryBytesMax, memoryBytes.most, memoryBytes.least);
+    this.#memory = new GuestMemory(bytesMax, () => this.#context?.feed.wake());
+  }
+
+  accept(socket: PeerSocket): PeerSocketEvents {
+    const connection: GuestConnection = new GuestConnection(this.#options.ports, socket, {
+      greeted: (hello) => void this.#greeted(connection, hello),
+      buffered: () => this.#memory.update(connection),
+      ended: ({ reason }) => this.#ended(connection, reason),
+    });
+    return connection;
+  }
+
+  get #isCurrent(): boolean {
+    const { isOpen, cluster, copy } = this.#services.host;
+    return isOpen && cluster.leader !== null && (copy.ageMs ?? ageMsMax) < ageMsMax;
+  }
+
+  /** Returns why this node admits no guest at all, or null. */
+  get #closedReason(): string | null {
+    if (this.#services.tokens === null) return "the hub needs -cluster-key to admit guests";
+    // The log contains the cluster's ID, which is then all that the Raft port asks for.
+    if (this.#options.config.nodeTls?.verifyClient === false)
+      return "a hub with -node-cert needs -node-verify-client to admit guests";
+    return null;
+  }
+
+  async #greeted(connection: GuestConnection, hello: GuestHello): Promise<void> {
+    const secretHash = hashOfSecret(hello.secret);
+    const isToken = hello.secret.startsWith("qlt_");
+    const found = isToken && this.#isCurrent ? await this.#services.tokens?.find(secretHash, true) : undefined;
+    if (connection.isOver) return;
+    const closedReason = this.#closedReason;
+    const facts = {
+      hello,
+      token: found ?? "nobody",
+      isCurrent: this.#isCurrent,
+      guestsOfToken: [...this.#admitted.values()].filter((guest) => guest.secretHash === secretHash).length,
+      guests: this.#admitted.size,
+      guestsMax: Math.min(guestsMax, Math.floor(this.#options.connectionsMax / 2)),
+    };
+    const token = closedReason === null ? decideAdmission(facts) : refused(closedReason);
+    if (!token.ok) return connection.refuse(token.error);
+    const { clock, entropy } = this.#options.ports;
+    this.#admit(connection, {
+      name: nodeId(`${token.value}#${randomHex(entropy, 4)}`),
+      token: token.value,
+      secret: hello.secret,
+      secretHash,
+      version: hello.version,
+      connectedMs: clock.nowMs(),
+      gone: new StopSwitch(),
+      progress: new GuestProgress(),
+    });
+  }
+
+  #admit(connection: GuestConnection, guest: Guest): void {
+    const { config, log } = this.#options;
+    this.#context ??= this.#createContext();
+    const calls = new GuestCalls(this.#context, guest);
+    this.#admitted.set(connection, guest);
+    connection.admit(guest.name, Math.min(config.httpBodyBytesMax, this.#memory.bytesMax / 2), {
+      nowMs: () => this.#services.host.nowMs(),
+      called: (_, call) => this.#serve(calls, guest, call),
+      log: (text) => log.log("guests", text),
+    });
+    log.log(
+      "guests",
+      `${guest.name} connected${logFields({ from: connection.remoteAddress, version: guest.version })}`,
+    );
+    this.#watch(connection, guest);
+  }
+
+  #createContext(): CallContext {
+    const { host, peers, abilities, tokens } = this.#services;
+    const catchUp = async (): Promise<boolean> => (await tokens?.catchUp()) === true;
+    const guests = (): number => this.#admitted.size;
+    const feed = new GuestFeed({ host, memory: this.#memory, guests, catchUp }, this.#options.ports);
+    return { host, peers, abilities, feed, catchUp };
+  }
+
+  /** The token may have been withdrawn while `follow` waited, and then the guest must not get the news. */
+  async #serve<N extends CallName>(calls: GuestCalls, guest: Guest, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
+    const reply = await calls.serve(call.name, call);
+    return call.name !== "follow" || (await this.#checkToken(guest)).ok ? reply : notNow;
+  }
+
+  async #checkToken({ secretHash }: Guest): Promise<Outcome<string, GuestRefusal>> {
+    const { tokens } = this.#services;
+    return tokens === null ? notCurrent : judgeToken(await tokens.find(secretHash, false));
+  }
+
+  /** Each guest has its own timer, so that the checks of a fleet are spread over time. */
+  #watch(connection: GuestConnection, guest: Guest): void {
+    const { host } = this.#services;
+    const { timers } = this.#options.ports;
+    let receivedBytes = 0;
+    let silentChecks = 0;
+    let outdatedChecks = 0;
+    const check = async (): Promise<void> => {
+      const token = await this.#checkToken(guest);
+      silentChecks = connection.receivedBytes === receivedBytes ? silentChecks + 1 : 0;
+      receivedBytes = connection.receivedBytes;
+      outdatedChecks = this.#isCurrent ? 0 : outdatedChecks + 1;
+      guest.progress.measureLagMs(host.node.commitIndex, host.nowMs());
+      if (!token.ok && token.error.type === "refused") connection.end(token.error.reason);
+      else if (silentChecks >= silentChecksMax) connection.end("no sign of life");
+      else if (outdatedChecks >= outdatedChecksMax) connection.end("this node has no leader, or lags behind it");
+      else if (!connection.isOver) timers.after(checkIntervalMs, check);
+    };
+    timers.after(checkIntervalMs, check);
+  }
+
+  #ended(connection: GuestConnection, reason: string): void {
+    this.#memory.update(connection);
+    const guest = this.#admitted.get(connection);
+    if (guest === undefined) return;
+    this.#admitted.delete(connection);
+    guest.gone.stop();
+    this.#context?.feed.left(guest);
+    this.#options.log.log("guests", `${guest.name} disconnected: ${reason}`);
+  }
+}
