@@ -134,7 +134,8 @@ export class Cluster {
     const { name, process } = rng.pick(this.nodes);
     const { ports } = present(process, "the node runs");
     const server = present(this.#servers.get(`${name}/main`), "the node has started");
-    const transport = new NodeTransport(server, () => {}, { ...ports, log: { log: () => {} } }, linearizable);
+    const node = { current: server, ended: server.ended, restarting: () => null, stop: () => server.stop() };
+    const transport = new NodeTransport(node, () => {}, { ...ports, log: { log: () => {} } }, linearizable);
     const queue = new TransactionQueue(ports.timers, { openMax: 256, lockMsMax: 5000 });
     const db = new ClientDatabase(transport, queue, new HeldLeases(ports));
     const result = await new Promise<T>((resolve) => ports.timers.soon(() => resolve(application(db))));

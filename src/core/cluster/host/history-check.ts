@@ -36,6 +36,8 @@ export class HistoryCheck {
   #isContradicted = false;
   /** The database's checksum when the leader got in touch. Null once both are known to have the same pages. */
   #unconfirmed: bigint | null = null;
+  /** From the leader's latest message. */
+  #leaderCommit = 0;
   /** The leader is asked nothing before this time, which is infinite while an attempt runs. */
   #nextAttemptMs = 0;
   #pauseMs = pauseMsMin;
@@ -80,6 +82,7 @@ export class HistoryCheck {
 
   #heard({ from, term, leaderCommit }: AppendEntries): void {
     const { node, cluster, store } = this.#host;
+    this.#leaderCommit = leaderCommit;
     // A leader soon commits an entry of its own term, and refuses to describe this snapshot until then.
     const newest = { index: leaderCommit, term };
     if (this.#isContradicted) return void this.#attempt(() => this.#replace(from, newest));
@@ -107,18 +110,18 @@ export class HistoryCheck {
     const address = network.addressOf(from) ?? cluster.addressOf(from);
     if (address === null) return false;
     if (newest.index < commitIndex) {
-      // The message alone proves nothing, because a later one may have overtaken it.
-      const answer = await network.call(address, "read-index", { term: newest.term }, callOptions);
-      const index = answer.type === "answered" ? answer.value.index : null;
-      if (index === null) return false;
+      const answer = await network.call(address, "node-meta", {}, callOptions);
+      if (answer.type !== "answered" || answer.value.leader?.id !== from) return false;
+      // Neither is proof alone: a message can be overtaken, and the answer counts only entries that the leader has synced.
+      const index = Math.max(answer.value.commitIndex, this.#leaderCommit);
       if (index < commitIndex) this.contradict(`it has committed ${index} entries, and this node ${commitIndex}`);
-      return true;
+    } else {
+      const answer = await network.call(address, "snapshot-describe", newest, callOptions);
+      if (answer.type !== "answered") return false;
+      if (answer.value.checksum === checksum) this.#unconfirmed = null;
+      else this.contradict(`it has other pages after entry ${commitIndex}`);
     }
-    const answer = await network.call(address, "snapshot-describe", newest, callOptions);
-    if (answer.type !== "answered") return false;
-    if (answer.value.checksum === checksum) this.#unconfirmed = null;
-    else this.contradict(`it has other pages after entry ${commitIndex}`);
-    return true;
+    return this.#isContradicted ? this.#replace(from, newest) : true;
   }
 
   async #replace(from: NodeId, newest: EntryId): Promise<boolean> {

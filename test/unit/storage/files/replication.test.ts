@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { AssertionError, type LogIndex, logIndex, Prng, present, term } from "../../../../src/core/base/mod.ts";
+import { type LogIndex, logIndex, Prng, present, term } from "../../../../src/core/base/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
+import { DivergenceError } from "../../../../src/core/storage/files/entry-appender.ts";
 import { EntryCollector } from "../../../../src/core/storage/files/entry-collector.ts";
 import type { CheckedImage } from "../../../../src/core/storage/files/mod.ts";
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
@@ -282,7 +283,7 @@ test("a follower rejects a page diff if any byte is corrupt or its own base page
     try {
       return node.storage.appendEntries(sent, logIndex(2), []).ok;
     } catch (error) {
-      if (error instanceof AssertionError) return false;
+      if (error instanceof DivergenceError) return false;
       throw error;
     }
   };

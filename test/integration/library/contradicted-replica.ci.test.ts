@@ -1,0 +1,90 @@
+/** An embedded read replica whose hub comes back with an earlier state of its disk. */
+import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Database } from "../../../src/core/client/mod.ts";
+import { freePort } from "../../support/free-port.ts";
+import { open } from "../../support/this-runtime.ts";
+
+vi.setConfig({ testTimeout: 60_000 });
+const all = "SELECT group_concat(x, ' ') AS xs FROM t";
+const rowsOf = async (db: Database): Promise<unknown> => (await db.query(all))[0]?.xs;
+const shows = (db: Database, rows: string) => expect.poll(() => rowsOf(db), { timeout: 30_000 }).toBe(rows);
+
+async function insert(db: Database, rows: readonly string[]): Promise<void> {
+  for (const row of rows) await db.execute("INSERT INTO t VALUES(?)", row);
+}
+
+/** Returns a replica with two rows that its hub loses in `restoreHub`, together with `restarts` terms. */
+async function afterLoss(restarts: number) {
+  const root = mkdtempSync(join(tmpdir(), "quolite-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const lines: string[] = [];
+  const start = async (name: string, options: object): Promise<Database> => {
+    const log = (line: string): void => void lines.push(line);
+    const db = await open({ dir: join(root, name), raftLogSegment: 1_048_576, log, ...options });
+    onTestFinished(() => db.close());
+    return db;
+  };
+  const hubOptions = { nodeId: "hub", raftAddr: `127.0.0.1:${await freePort()}` };
+  const member = { nodeId: "replica", raftAddr: `127.0.0.1:${await freePort()}`, join: [hubOptions.raftAddr] };
+  const startReplica = () => start("replica", { ...member, raftNonVoter: true, level: "none" });
+  let hub = await start("hub", hubOptions);
+  const replica = await startReplica();
+  await hub.exec("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+  const filter = (path: string): boolean => !/lock$|spare-|reserve/.test(path);
+  cpSync(join(root, "hub"), join(root, "image"), { recursive: true, filter });
+  for (let done = 0; done < restarts; done++) {
+    await hub.close();
+    hub = await start("hub", hubOptions);
+  }
+  await insert(hub, ["lost", "lost"]);
+  await shows(replica, "old lost lost");
+  const keptPath = join(root, "replica", "replaced.sqlite");
+  expect(existsSync(keptPath)).toBe(false);
+  const expectKept = (): void => {
+    expect(lines.filter((line) => line.includes(keptPath))).toHaveLength(1);
+    const kept = new DatabaseSync(keptPath);
+    expect(kept.prepare(all).get()?.xs).toBe("old lost lost");
+    kept.close();
+  };
+  const restoreHub = () => hub.close().then(() => start("image", hubOptions));
+  return { replica, startReplica, restoreHub, expectKept };
+}
+
+test("calls, live queries, change streams and the HTTP API outlive the replacement", async () => {
+  const { replica, restoreHub, expectKept } = await afterLoss(0);
+  const live = replica.live(all);
+  const changes = replica.changes();
+  await Promise.all([live.next(), changes.next()]);
+  const restored = restoreHub();
+  const seen = new Set<unknown>();
+  while (!seen.has("old")) {
+    seen.add(await rowsOf(replica));
+    const response = await replica.fetch("/db/query?level=none&q=SELECT+x+FROM+t");
+    expect(await response.text()).toContain("old");
+    await new Promise(setImmediate);
+  }
+  expect([...seen]).toEqual(["old lost lost", "old"]);
+  expect((await live.next()).value).toEqual([{ xs: "old" }]);
+  expect((await changes.next()).value).toMatchObject({ type: "reset", reason: "cluster" });
+  await insert(replica, ["new"]);
+  expect((await live.next()).value).toEqual([{ xs: "old new" }]);
+  expect(await rowsOf(await restored)).toBe("old new");
+  expectKept();
+});
+
+test.for([
+  ["the same term and fewer entries", 1, []],
+  ["the same term and index", 1, ["a", "b"]],
+  ["the same term and more entries", 1, ["a", "b", "c"]],
+  ["an earlier term", 2, ["a"]],
+] as const)("a replica becomes equal to a hub with %s", async ([, restarts, rows]) => {
+  const { replica, startReplica, restoreHub, expectKept } = await afterLoss(restarts);
+  await replica.close();
+  await insert(await restoreHub(), rows);
+  await shows(await startReplica(), ["old", ...rows].join(" "));
+  expectKept();
+});
