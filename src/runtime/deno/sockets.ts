@@ -32,6 +32,10 @@ export const sockets: SocketQuirks = {
     server.on("connection", (socket) => socket.setKeepAlive(true, tcpOptions.keepAliveInitialDelay));
   },
   onPause: pauseHandle,
+  // The older `node:http` can neither use our TLS settings nor abort an upgrade.
+  checkHubDial() {
+    if (!hasNodeServers()) throw tooOld("-hub");
+  },
   onRequest(request, isTls) {
     // Deno retries a request whose reused connection closes, even an aborted or non-idempotent one, unless it is marked as a retry
     // itself. Contract: "the HTTP client retries a GET but not a POST when the server closes a reused connection".

@@ -22,6 +22,7 @@ interface HubDialEvents {
 
 /** Opens a WebSocket to a hub, and reports one event. Returns a function that gives up. Throws if the options are invalid. */
 export function openHubStream(quirks: SocketQuirks, options: HubDialOptions, events: HubDialEvents): () => void {
+  quirks.checkHubDial?.();
   const url = new URL(options.url);
   const isSecure = url.protocol === "wss:";
   const host = withoutBrackets(url.hostname);
@@ -67,7 +68,7 @@ export function openHubStream(quirks: SocketQuirks, options: HubDialOptions, eve
   return () => fail("closed");
 }
 
-/** The agent for one connection. Aborting a request doesn't close a connection to a proxy that hasn't responded, but `destroy` does. */
+/** The agent for one dial. Unlike an aborted request, `destroy` closes the connection to a silent proxy, except on Deno. */
 class HubAgent extends https.Agent {
   #socket: ReturnType<https.Agent["createConnection"]>;
 

@@ -48,6 +48,8 @@ export interface SocketQuirks {
   onPause?(socket: object, isPaused: boolean): void;
   /** Called before the first outgoing HTTP request. */
   onHttpClient?(): void;
+  /** Throws if the runtime can't connect to a hub. */
+  checkHubDial?(): void;
   onRequest?(request: ClientRequest, isTls: boolean): void;
   checkPrivateKey?(certificate: X509Certificate, key: KeyObject): boolean;
 }

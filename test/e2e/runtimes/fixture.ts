@@ -26,7 +26,7 @@ async function casesOf(name: string): Promise<Cases> {
     case "guest sockets":
       return (await import("./guest-socket-cases.ts")).guestSocketCases(
         ports,
-        runtime === "deno" && !(await load("sockets")).hasNodeServers(),
+        runtime === "deno" ? (await load("old-http-server")).serveHttp : null,
       );
     case "http client":
       return (await import("./http-client-cases.ts")).httpClientCases(

@@ -266,20 +266,26 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     const waiting = dialVia(await serveTcp(reached.resolve), { timeoutMs: 600_000 });
     const silent = await reached.promise;
     waiting.socket.close();
-    await until(() => silent.destroyed);
+    assert.equal(await waiting.reason(), null);
+    // Deno hides its connection to a proxy until the proxy has responded.
+    if (!("Deno" in globalThis)) await until(() => silent.destroyed);
     process.env.NO_PROXY = "127.0.0.1";
     await opened(dialVia(denying));
   },
 });
 
-/** `isOld` means a Deno before 2.8. */
-export function guestSocketCases(ports: RuntimePorts, isOld: boolean): Cases {
+/** `serveOld` is the server for Deno 2.5 to 2.7, which also runs on a current Deno. */
+export function guestSocketCases(ports: RuntimePorts, serveOld: RuntimePorts["serveHttp"] | null): Cases {
   for (const name of Object.keys(process.env)) if (/_proxy$/i.test(name)) delete process.env[name];
+  const old = serveOld && { ...ports, serveHttp: serveOld };
+  const oldCases = old === null ? {} : { ...streamCases(old, "plain", true), ...hubCases(old, true) };
   return {
-    ...streamCases(ports, "plain", isOld),
-    ...streamCases(ports, "TLS", isOld),
-    ...hubCases(ports, isOld),
-    ...(!isOld && { ...streamCases(ports, "bridged", isOld), ...limitCases(ports) }),
+    ...streamCases(ports, "plain", false),
+    ...streamCases(ports, "TLS", false),
+    ...streamCases(ports, "bridged", false),
+    ...hubCases(ports, false),
+    ...limitCases(ports),
+    ...Object.fromEntries(Object.entries(oldCases).map(([name, run]) => [`on an old Deno, ${name}`, run])),
     ...dialCases(ports),
   };
 }
