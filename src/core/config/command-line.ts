@@ -172,7 +172,7 @@ export function parseCommandLine(
   };
   const fitted = { ...values, ...sharesOf(machine, parsed.value) };
   const config = buildConfig({ values: fitted, given, rest }, identity, timing, dataDir, machine);
-  return { type: "run", config: { ...config, hub: hub.value } };
+  return { type: "run", config: Object.freeze({ ...config, hub: Object.freeze(hub.value) }) };
 }
 
 /** Returns the limits that follow from the node's memory. Flags on the command line keep their values. */

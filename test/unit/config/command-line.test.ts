@@ -160,7 +160,7 @@ describe("help", () => {
   test("the help lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(113);
+    expect(listed).toHaveLength(116);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");

@@ -57,6 +57,7 @@ export class HistoryCheck {
   }
 
   get #isMember(): boolean {
+    if (this.#host.cluster.isGuest) return false;
     return this.#host.cluster.own !== null || this.#config.join.length > 0 || this.#config.discovery !== null;
   }
 

@@ -262,7 +262,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(33);
+  expect(names.length).toBe(34);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });
