@@ -56,8 +56,8 @@ async function afterLoss(restarts: number) {
 
 test("calls, live queries, change streams and the HTTP API outlive the replacement", async () => {
   const { replica, restoreHub, expectKept } = await afterLoss(0);
-  const live = replica.live(all);
-  const changes = replica.changes();
+  const live = replica.live(all)[Symbol.asyncIterator]();
+  const changes = replica.changes()[Symbol.asyncIterator]();
   await Promise.all([live.next(), changes.next()]);
   const restored = restoreHub();
   const seen = new Set<unknown>();

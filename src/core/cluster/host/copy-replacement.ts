@@ -2,7 +2,7 @@
  * Gives a node that never votes a database of another history, which Raft can't do because it never takes back a committed entry.
  *
  * The node keeps serving its copy while it downloads the pages that differ. It then saves the old database, which may have writes that
- * no other node has, stages the new one (`storage/files/replacement.ts`), and has itself restarted.
+ * no other node has, stages the new one (`stageReplacement`), and has itself restarted.
  */
 import { messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
 import type { ClusterNode, NodeEvent } from "../../consensus/node/mod.ts";

@@ -1,8 +1,25 @@
-import { assert, done, failed, type Hasher, logIndex, type Outcome, segmentId, term } from "../../base/mod.ts";
+import {
+  assert,
+  dataPaths,
+  done,
+  failed,
+  type Hasher,
+  logIndex,
+  type Outcome,
+  segmentId,
+  term,
+} from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
-import { type CheckpointRecord, decodeCheckpointRecord, encodeCheckpointRecord, SlotKind } from "../log/mod.ts";
-import { sumsNameOf } from "./base-sums.ts";
-import { checkpointFile, databaseFile, snapshotFile } from "./paths.ts";
+import {
+  type CheckpointRecord,
+  decodeCheckpointRecord,
+  encodeCheckpointRecord,
+  encodeHardState,
+  SlotKind,
+} from "../log/mod.ts";
+import { sumsChecksum, sumsNameOf } from "./base-sums.ts";
+import { changesDir, checkpointFile, databaseFile, hardStateFile, logDir, snapshotFile } from "./paths.ts";
+import type { SnapshotShape } from "./shapes.ts";
 import { SlotFile } from "./slot-file.ts";
 
 /** Page size of a database without pages. */
@@ -123,4 +140,64 @@ export function renameBase(files: Files, dir: string, file: RecordFile): void {
   if (files.exists(sumsPath)) files.rename(sumsPath, `${dir}/${sumsNameOf(databaseFile)}`);
   files.syncDir(dir);
   file.save({ ...record, base: databaseFile });
+}
+
+type Disk = { readonly files: Files; readonly dir: string; readonly hasher: Hasher };
+
+const { replacementFile, dataFiles } = dataPaths;
+
+/**
+ * Makes the next start replace all data with the image `file`, whose `snapshot` may have a lower index and term than the log. The record
+ * that this writes is the commit point: while it exists, every start discards the log and makes the image the checkpoint, which can be
+ * repeated after any interruption. Throws FileError.
+ */
+export function stageReplacement(disk: Disk, snapshot: SnapshotShape, file: string): void {
+  const logStart = { entryChecksum: 0n, segment: segmentId(0), position: 0 };
+  const record = { ...snapshot, ...logStart, target: snapshot.index, base: file };
+  replaceSlots(disk, replacementFile, SlotKind.checkpoint, encodeCheckpointRecord(record));
+}
+
+/** Adopts a staged replacement, if there is one. No other thread may use the directory. Throws FileError. */
+export function adoptReplacement(disk: Disk): void {
+  const { files, dir, hasher } = disk;
+  const path = `${dir}/${replacementFile}`;
+  const payload = SlotFile.read(files, path, SlotKind.checkpoint, hasher);
+  if (payload === null) return;
+  const record = decodeCheckpointRecord(payload);
+  if (!record.ok) return;
+  const { base, pageCount, checksum, term } = record.value;
+  // A release that doesn't know the record deletes the image, and goes on with the old data.
+  if (files.exists(`${dir}/${base}`) && sumsChecksum(files, dir, base, pageCount) === checksum) {
+    // The process that staged the record may have been killed before it synced the directory.
+    files.syncDir(dir);
+    for (const inner of [logDir(dir), changesDir(dir)].filter((one) => files.exists(one))) {
+      for (const name of files.list(inner)) files.remove(`${inner}/${name}`);
+      files.syncDir(inner);
+    }
+    for (const name of dataFiles) files.remove(`${dir}/${name}`);
+    replaceSlots(disk, hardStateFile, SlotKind.hardState, encodeHardState({ term, votedFor: null }));
+    replaceSlots(disk, checkpointFile, SlotKind.checkpoint, payload);
+  }
+  files.remove(path);
+  files.syncDir(dir);
+}
+
+/** Atomically and durably replaces a slot file, whatever it contains. */
+function replaceSlots(
+  { files, dir, hasher }: Disk,
+  name: string,
+  kind: SlotKind,
+  payload: Uint8Array<ArrayBuffer>,
+): void {
+  const scratch = `${name}.new`;
+  files.remove(`${dir}/${scratch}`);
+  const slots = SlotFile.open(files, dir, scratch, kind, hasher);
+  assert(slots.ok, "a new file is not damaged");
+  try {
+    slots.value.save(payload);
+  } finally {
+    slots.value.close();
+  }
+  files.rename(`${dir}/${scratch}`, `${dir}/${name}`);
+  files.syncDir(dir);
 }

@@ -1,7 +1,7 @@
 /** storage/files: the data directory: log segments, checkpoints, snapshots. */
 export { checksumOf, removeBase, SumsWriter, sumsChecksum, sumsNameOf, writeSums } from "./base-sums.ts";
 export { runCheckpoint } from "./checkpoint.ts";
-export { RecordFile } from "./checkpoint-file.ts";
+export { RecordFile, stageReplacement } from "./checkpoint-file.ts";
 export { type CommitMark, CommitMarkFile } from "./commit-mark.ts";
 export { type AppendedEntries, DivergenceError, EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
@@ -26,7 +26,6 @@ export { PendingPages } from "./pending-pages.ts";
 export { PendingRows, type RowSource } from "./pending-rows.ts";
 export { readReceipts, type SavedReceipts, saveReceipts } from "./receipts-file.ts";
 export { RecordedPages } from "./recorded-pages.ts";
-export { stageReplacement } from "./replacement.ts";
 export { makeReserve } from "./reserve.ts";
 export type {
   CheckedImage,

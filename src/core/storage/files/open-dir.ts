@@ -10,10 +10,9 @@ import {
   segmentBytesMax,
 } from "../log/mod.ts";
 import { checksumOf, ensureSums, hashPages, sumsChecksum, writeSums } from "./base-sums.ts";
-import { adoptSnapshot, RecordFile, renameBase } from "./checkpoint-file.ts";
+import { adoptReplacement, adoptSnapshot, RecordFile, renameBase } from "./checkpoint-file.ts";
 import { databaseFile, hardStateFile, logDir } from "./paths.ts";
 import { recoverLog } from "./recovery.ts";
-import { adoptReplacement } from "./replacement.ts";
 import { freeDiskSpace, withReserve } from "./reserve.ts";
 import { SlotFile } from "./slot-file.ts";
 

@@ -54,6 +54,16 @@ describe("a data directory's identity", () => {
     });
   });
 
+  test("a node whose data is replaced forgets its cluster for good, and keeps its own IDs", () => {
+    const files = new FaultyFiles();
+    put(files, "/data/raft/node.json", firstFormat("n1"));
+    const { id, nonce } = opened(files);
+    put(files, "/data/replacement", "");
+    opened(files);
+    files.remove("/data/replacement");
+    expect(opened(files)).toMatchObject({ id, nonce, clusterId: null, configuration: { members: [] } });
+  });
+
   test("a version 1 node.json keeps its membership, and gains a data directory ID", () => {
     const files = new FaultyFiles();
     put(files, "/data/raft/node.json", firstFormat("n1"));
