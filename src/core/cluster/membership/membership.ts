@@ -66,8 +66,7 @@ export class Membership {
     const recorded = isOnlyVoter(cluster.configuration, cluster.id) ? await this.recordSelf(limit) : null;
     if (recorded !== null && recorded.type !== "done") return recorded;
     for (let step = 1; step <= stepsMax; step++) {
-      const isTaken = cluster.configuration.members.some(({ address }) => address === joiner.address);
-      const found = isTaken ? await this.#findNodeAt(joiner.address) : null;
+      const found = await this.#findNodeIfTaken(joiner.address);
       const isRunning = await this.#isNamesakeRunning(joiner, limit);
       if (cluster.role !== "leader") return { type: "not-leader" };
       const known = memberOf(cluster.configuration, joiner.id);
@@ -87,7 +86,7 @@ export class Membership {
         }
         case "change": {
           const end = await this.#local.cluster.change(decision.change, limit, memberListError);
-          if (end.type === "done") this.#countJoin(known?.address ?? null, joiner.address);
+          if (end.type === "done") this.#countJoin(known?.address, joiner.address);
           return end;
         }
       }
@@ -141,11 +140,11 @@ export class Membership {
   }
 
   /** Counts as rqlite does, which removes a member that has moved before it adds it again. */
-  #countJoin(before: string | null, now: string): void {
+  #countJoin(before: string | undefined, now: string): void {
     const { store } = this.#host.metrics;
     if (before === now) store.num_ignored_joins++;
     else store.num_joins++;
-    if (before !== null && before !== now) store.num_removed_before_joins++;
+    if (before !== undefined && before !== now) store.num_removed_before_joins++;
   }
 
   /** Returns an error message if the address's host can't be resolved, otherwise null. */
@@ -158,6 +157,11 @@ export class Membership {
     } catch (error) {
       return `failed to resolve ${address}: ${messageOf(error)}`;
     }
+  }
+
+  async #findNodeIfTaken(address: string): Promise<NodeId | null> {
+    const isTaken = this.#host.cluster.configuration.members.some((member) => member.address === address);
+    return isTaken ? this.#findNodeAt(address) : null;
   }
 
   async #findNodeAt(address: string): Promise<NodeId | null> {
