@@ -8,6 +8,8 @@ const pollMsMax = 100;
 const heldBytesMax = 1024 * 1024;
 /** The memory of a message, besides its bytes. */
 const messageBytes = 256;
+/** Without a close code, Deno sends an invalid one. */
+const normalClosure = 1000;
 
 /** A guest's WebSocket on Deno 2.5 to 2.7, as a stream of bytes. Deno receives a whole message before its size can be checked. */
 export class OldWebSocketStream extends EventEmitter implements ByteStream {
@@ -47,7 +49,7 @@ export class OldWebSocketStream extends EventEmitter implements ByteStream {
     this.#unsent.length = 0;
     this.#held.length = 0;
     this.#socket.onmessage = null;
-    this.#socket.close();
+    this.#socket.close(normalClosure);
     timers.soon(() => this.emit("close"));
   }
 

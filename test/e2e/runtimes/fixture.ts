@@ -24,10 +24,7 @@ async function casesOf(name: string): Promise<Cases> {
     case "files":
       return (await import("./files-cases.ts")).filesCases(ports.files, dir);
     case "guest sockets":
-      return (await import("./guest-socket-cases.ts")).guestSocketCases(
-        ports,
-        runtime === "deno" ? (await load("old-http-server")).serveHttp : null,
-      );
+      return (await import("./guest-socket-cases.ts")).guestSocketCases(ports);
     case "http client":
       return (await import("./http-client-cases.ts")).httpClientCases(
         ports.httpClient,

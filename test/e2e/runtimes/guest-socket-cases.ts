@@ -119,7 +119,7 @@ async function checkBackpressure(sender: End, receiver: End): Promise<void> {
   assert.equal(sender.socket.unsentBytes, 0);
 }
 
-const streamCases = (ports: RuntimePorts, kind: Kind, isOld: boolean): Cases => ({
+const streamCases = (ports: RuntimePorts, kind: Kind): Cases => ({
   [`a ${kind} guest socket carries bytes in order, in chunks that the receiver may free`]: async () => {
     const [guest, hub] = await (await openHub(ports, kind)).pair();
     hub.take = (bytes) => hub.socket.send(new Uint8Array(bytes.buffer.transfer()));
@@ -133,10 +133,7 @@ const streamCases = (ports: RuntimePorts, kind: Kind, isOld: boolean): Cases => 
   [`a ${kind} guest socket has backpressure in both directions`]: async () => {
     const [guest, hub] = await (await openHub(ports, kind)).pair();
     await checkBackpressure(hub, guest);
-    if (!isOld) return checkBackpressure(guest, hub);
-    hub.socket.pause(true);
-    guest.socket.send(new Uint8Array(2 * mebibyte));
-    await endsWith(hub, /sends faster/);
+    await checkBackpressure(guest, hub);
   },
   [`a closing server ends a ${kind} guest socket that is paused and has unsent bytes`]: async () => {
     const { server, pair } = await openHub(ports, kind);
@@ -155,12 +152,12 @@ const ping = "\x89\x81\0\0\0\0p";
 const oneByte = "\x82\x81\0\0\0\0x";
 const longHead = "\x82\xff\0\0\0\0\0\x01\0\x01\0\0\0\0";
 
-const hubCases = (ports: RuntimePorts, isOld: boolean): Cases => ({
+const hubCases = (ports: RuntimePorts): Cases => ({
   "a hub disconnects a guest that sends text or a long message": async () => {
     const { raw } = await openHub(ports, "plain");
     for (const [frames, reason] of [
       [`\x81\x82\0\0\0\0hi${oneByte}`, /found text/],
-      [longHead + "x".repeat(isOld ? 65_537 : 0), /payload size/],
+      [longHead, /payload size/],
     ] as const) {
       const [socket, hub] = await raw();
       socket.write(frames, "latin1");
@@ -175,9 +172,6 @@ const hubCases = (ports: RuntimePorts, isOld: boolean): Cases => ({
       addresses.push((await raw(`X-Forwarded-For: ${value}\r\n`))[1].socket.remoteAddress);
     assert.deepEqual(addresses, ["192.0.2.7 via 127.0.0.1", "2001:db8::1 via 127.0.0.1", "127.0.0.1"]);
   },
-});
-
-const limitCases = (ports: RuntimePorts): Cases => ({
   "a hub queues one pong for a guest that doesn't read, and ends a flood of pings": async () => {
     const [socket, hub] = await (await openHub(ports, "plain")).raw();
     hub.socket.send(new Uint8Array(floodBytes));
@@ -274,18 +268,13 @@ const dialCases = (ports: RuntimePorts): Cases => ({
   },
 });
 
-/** `serveOld` is the server for Deno 2.5 to 2.7, which also runs on a current Deno. */
-export function guestSocketCases(ports: RuntimePorts, serveOld: RuntimePorts["serveHttp"] | null): Cases {
+export function guestSocketCases(ports: RuntimePorts): Cases {
   for (const name of Object.keys(process.env)) if (/_proxy$/i.test(name)) delete process.env[name];
-  const old = serveOld && { ...ports, serveHttp: serveOld };
-  const oldCases = old === null ? {} : { ...streamCases(old, "plain", true), ...hubCases(old, true) };
   return {
-    ...streamCases(ports, "plain", false),
-    ...streamCases(ports, "TLS", false),
-    ...streamCases(ports, "bridged", false),
-    ...hubCases(ports, false),
-    ...limitCases(ports),
-    ...Object.fromEntries(Object.entries(oldCases).map(([name, run]) => [`on an old Deno, ${name}`, run])),
+    ...streamCases(ports, "plain"),
+    ...streamCases(ports, "TLS"),
+    ...streamCases(ports, "bridged"),
+    ...hubCases(ports),
     ...dialCases(ports),
   };
 }

@@ -5,8 +5,10 @@
 import { writeSync } from "node:fs";
 import process from "node:process";
 import {
+  type AcceptGuest,
   type ClosingTimes,
   type ConnectionInfo,
+  guestSubprotocol,
   type HttpApp,
   type HttpRequest,
   type HttpResponse,
@@ -203,6 +205,7 @@ const webSockets: WebSocketApp = {
   subprotocolFor(headers) {
     const offered = headers.get("sec-websocket-protocol");
     if (offered === null) return "";
+    if (offered === guestSubprotocol) return offered;
     return offered.split(/ *, */).includes("echo") ? "echo" : null;
   },
   connected(peer) {
@@ -239,15 +242,23 @@ const webSockets: WebSocketApp = {
   },
 };
 
+/** Echoes bytes, and pauses until they are sent. */
+const acceptGuest: AcceptGuest = (socket) => ({
+  received(bytes) {
+    socket.send(bytes);
+    socket.pause(socket.unsentBytes > 0);
+  },
+  drained: () => socket.pause(false),
+  closed: (reason) => say(`guest left: ${reason}`),
+});
+
 const say = (line: string): number => writeSync(1, `${line}\n`);
 const options = {
   host,
   headerBytesMax: 48 * 1024,
   connectionsMax: 1000,
   webSockets,
-  acceptGuest(): never {
-    throw new Error("the app has no subprotocol for guests");
-  },
+  acceptGuest,
   headMsMax: Number(headMs) || 60_000,
   idleMsMax: Number(idleMs),
   https: scheme === "https" ? { tls: shownBy("node"), refused: (_: string, reason: string) => say(reason) } : null,

@@ -1,4 +1,4 @@
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, createConnection, createServer } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ask, RawConnection } from "../../support/raw-http.ts";
@@ -163,6 +163,28 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       await idle.closed;
       expect(await client.say("y")).toBe("y");
     });
+
+    test.each([
+      ["found text", "x"],
+      ["payload size", new Uint8Array(65_537)],
+    ])("a guest's WebSocket carries bytes until the error: %s", async (reason, message) => {
+      const client = new Client(port, ["quolite-replica"]);
+      await client.opened;
+      for (const byte of [1, 2, 3]) client.socket.send(new Uint8Array([byte]));
+      for (const byte of [1, 2, 3]) expect(await client.next()).toBe(`bytes ${byte}`);
+      client.socket.send(message);
+      await client.closed;
+      await expect.poll(() => child.out).toContain(reason);
+    });
+
+    if (scheme === "old")
+      test("a server that can't pause disconnects a guest that only sends", async () => {
+        const socket = createConnection(port, "127.0.0.1").on("error", () => undefined);
+        onTestFinished(() => void socket.destroy());
+        socket.write(handshake(`${key}Sec-WebSocket-Protocol: quolite-replica\r\n`));
+        socket.write(`\x82\xfe\x80\0\0\0\0\0${"x".repeat(0x8000)}`.repeat(512), "latin1");
+        await expect.poll(() => child.out).toContain("sends faster");
+      });
 
     test("a closing server lets busy WebSockets finish, and closes idle ones with code 1001", async () => {
       const [idle, busy] = [new Client(port), new Client(port)];
