@@ -5,6 +5,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "catch-up",
     "edge",
     "fleet",
+    "guests",
     "import",
     "keys",
     "library",
