@@ -16,7 +16,7 @@ import type { GuestMemory } from "./guest-memory.ts";
 import { type Standing, standingOf } from "./standing.ts";
 import { Turns } from "./turns.ts";
 
-const updatePace = { runningMax: 16, intervalMs: 1, waitMsMax: followMsMax };
+const updatePace = { runningMax: 48, intervalMs: 1.4, waitMsMax: followMsMax };
 /** For reads of about 240 KiB. */
 const bulkPace = { runningMax: 4, intervalMs: 4, waitMsMax: followMsMax };
 /** A smaller payload fits into one packet anyway. */
