@@ -61,6 +61,8 @@ async function ask<T>(path: string, body?: unknown): Promise<T> {
 const createToken = async (name: string): Promise<string> =>
   (await ask<{ secret: string }>(`/tokens/${name}`, { perms: ["replicate"] })).secret;
 
+const currentTerm = (): Promise<number> => ask("/status?key=store.raft.term");
+
 let writeCount = 0;
 
 async function write(...others: readonly string[]): Promise<{ index: number; unixMs: number; tookMs: number }> {
@@ -132,7 +134,6 @@ async function measureFleet(): Promise<void> {
 }
 
 async function measureFailover(): Promise<void> {
-  const currentTerm = (): Promise<number> => ask("/status?key=store.raft.term");
   const before = await currentTerm();
   const killedMs = Date.now();
   await hub.kill();
@@ -156,7 +157,9 @@ async function measureTraffic(): Promise<void> {
 
 try {
   await write("CREATE TABLE counter AS SELECT 0 AS writes");
+  const firstTerm = await currentTerm();
   await measureFleet();
+  if ((await currentTerm()) !== firstTerm) throw new Error("there was an election, so these figures are void");
   if (cluster.nodes.length > 2) await measureFailover();
   fleet.kill();
   await measureTraffic();

@@ -78,9 +78,13 @@ export class GuestCalls {
   }
 }
 
-async function readIndex({ host, catchUp }: CallContext, { progress }: Guest): Promise<OutgoingReply<"read-index">> {
+async function readIndex(
+  { host, feed, catchUp }: CallContext,
+  { progress }: Guest,
+): Promise<OutgoingReply<"read-index">> {
   if (!(await catchUp())) return notNow;
   progress.awaitedIndex = host.node.commitIndex;
+  feed.wake();
   return { type: "answered", value: { index: progress.awaitedIndex }, body: null };
 }
 
@@ -98,6 +102,7 @@ async function statements(
   if (reply.type !== "answered" || reply.value.type !== "json" || call.args.endpoint === "query") return reply;
   if (!runsHere) await context.catchUp();
   guest.progress.awaitedIndex = host.node.commitIndex;
+  context.feed.wake();
   return { ...reply, value: { ...reply.value, index: host.node.commitIndex } };
 }
 

@@ -2,8 +2,10 @@ import { joinBytes, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 
-/** Limit for one message and one read, counted with whole pages. A larger entry travels alone. */
-const logBytesMax = 1024 * 1024;
+/** Limit for one message and one read. A larger entry travels alone. */
+const bytesMax = 1024 * 1024;
+/** Limit for one message once its deltas are whole pages again. */
+const logBytesMax = 4 * 1024 * 1024;
 /** Reads occupy the engine's thread, so they pause for long enough to leave it to writes most of the time. */
 const readBytesPerMs = 20_000;
 /** The memory that a cached entry takes beside its bytes. */
@@ -41,12 +43,14 @@ export class GuestEntries {
   /** Returns as many entries as fit into a message. There are none if only a snapshot can replace the first. */
   async between(first: LogIndex, last: LogIndex): Promise<EncodedEntries> {
     const parts: Uint8Array<ArrayBuffer>[] = [];
+    let bytes = 0;
     let logBytes = 0;
     for (let index = first; index <= last; index = logIndex(index + 1)) {
       const entry = this.#cache.get(index) ?? (await this.#load(index, last));
       if (entry === undefined || entry.bytes === null) break;
+      bytes += entry.bytes.length;
       logBytes += entry.logBytes;
-      if (parts.length > 0 && logBytes > logBytesMax) break;
+      if (parts.length > 0 && (bytes > bytesMax || logBytes > logBytesMax)) break;
       parts.push(entry.bytes);
     }
     return { count: parts.length, bytes: joinBytes(parts) };
@@ -68,7 +72,7 @@ export class GuestEntries {
 
   /** Returns the number of bytes that it has read. */
   async #read(first: LogIndex, last: LogIndex): Promise<number> {
-    const batch = this.#host.isOpen ? await this.#host.committedEntries.read(first, last, logBytesMax) : null;
+    const batch = this.#host.isOpen ? await this.#host.committedEntries.read(first, last, bytesMax) : null;
     if (batch === null) return 0;
     this.#evictBeyond(this.#cacheBytesMax);
     let end = 0;
@@ -84,9 +88,9 @@ export class GuestEntries {
     return end;
   }
 
-  #evictBeyond(bytesMax: number): void {
+  #evictBeyond(keptBytes: number): void {
     for (const [index, entry] of this.#cache) {
-      if (this.#cacheBytes <= bytesMax) return;
+      if (this.#cacheBytes <= keptBytes) return;
       this.#cache.delete(index);
       this.#cacheBytes -= memoryOf(entry);
     }

@@ -16,9 +16,11 @@ import type { GuestMemory } from "./guest-memory.ts";
 import { type Standing, standingOf } from "./standing.ts";
 import { Turns } from "./turns.ts";
 
-const updatePace = { runningMax: 48, intervalMs: 1.4, waitMsMax: followMsMax };
+const updatePace = { runningMax: 16, intervalMs: 1, waitMsMax: followMsMax };
 /** For reads of about 240 KiB. */
 const bulkPace = { runningMax: 4, intervalMs: 4, waitMsMax: followMsMax };
+/** The rate of entries for all guests together, before compression. */
+const entryBytesPerMs = 128_000;
 /** A smaller payload fits into one packet anyway. */
 const compressedBytesMin = 1024;
 /** A guest that lacks no more than this doesn't wait for room in the memory budget. */
@@ -71,7 +73,7 @@ export class GuestFeed {
     });
   }
 
-  /** Call when the memory budget has room again. */
+  /** Call when the memory budget has room again, or a guest awaits a write. */
   wake(): void {
     this.#updates.wake();
     this.#bulkReads.wake();
@@ -133,7 +135,7 @@ export class GuestFeed {
     const { progress } = guest;
     const state = (): "waiting" | "due" | "urgent" => {
       if (progress.leadership === this.#leadership && !this.#hasNews(guest)) return "waiting";
-      return progress.awaitedIndex > progress.index ? "urgent" : "due";
+      return progress.isAwaited ? "urgent" : "due";
     };
     return this.#updates.take({ state, run: () => this.#deliver(guest) }, guest.gone);
   }
@@ -160,6 +162,8 @@ export class GuestFeed {
     const { count, bytes } = await this.#entries.between(first, node.commitIndex);
     if (count === 0 || first <= node.logMetadata.base.index) return null;
     const entries = node.logMetadata.slice(first, count, Number.POSITIVE_INFINITY);
+    progress.sent(logIndex(first + count - 1));
+    this.#updates.charge(bytes.length / entryBytesPerMs);
     const body = bytes.length < compressedBytesMin ? bytes : await this.#compressor.compress(`entries ${first}`, bytes);
     return { news: { type: "entries", entries }, body };
   }

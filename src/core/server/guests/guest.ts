@@ -26,6 +26,16 @@ export class GuestProgress {
   leadership = -1;
   /** The commit index at some earlier check, which the guest has yet to reach. */
   #goal: { readonly index: LogIndex; readonly sinceMs: number } | null = null;
+  #sentIndex: LogIndex = logIndex(0);
+
+  /** Whether a client waits for the next entries. Asking for the same ones again gives a guest no priority. */
+  get isAwaited(): boolean {
+    return !this.needsCopy && this.index >= this.#sentIndex && this.index < this.awaitedIndex;
+  }
+
+  sent(through: LogIndex): void {
+    if (through > this.#sentIndex) this.#sentIndex = through;
+  }
 
   /** Returns for how long the guest has lacked some commit. It is as exact as the calls are frequent. */
   measureLagMs(commitIndex: LogIndex, nowMs: number): number {

@@ -10,18 +10,24 @@ interface Pace {
 }
 
 interface Job<T> {
-  /** Asked again after each `wake`. Urgent jobs go first, and the others in the order of their arrival. */
+  /** Asked again after each `wake`. An urgent job doesn't wait for the next round. */
   state(): "waiting" | "due" | "urgent";
   run(): Promise<T>;
 }
 
-/** A rate-limited queue, which keeps the hub's work for guests within a fixed share of its time, however many there are. */
+/**
+ * A rate-limited queue, which keeps the hub's work for guests within a fixed share of its time, however many there are. All jobs that are due
+ * run in one round, and the longer that was, the longer the pause after it. Spreading them evenly would slow down every write instead of a few.
+ */
 export class Turns {
   readonly #ports: Pick<RuntimePorts, "clock" | "timers">;
   readonly #pace: Pace;
   readonly #waiting = new Set<Job<void>>();
+  /** The waiting jobs of the current round, in the order of their arrival. */
+  #round = new Set<Job<void>>();
   #running = 0;
-  #nextMs = 0;
+  #nextRoundMs = 0;
+  #cancelPause: () => void = () => {};
   #isAwake = false;
 
   constructor(ports: Pick<RuntimePorts, "clock" | "timers">, pace: Pace) {
@@ -37,6 +43,7 @@ export class Turns {
         cancelTimer();
         signal.removeEventListener("abort", giveUp);
         this.#waiting.delete(queued);
+        this.#round.delete(queued);
         resolve(result);
       };
       const giveUp = (): void => finish(null);
@@ -51,27 +58,51 @@ export class Turns {
   /** Call when a job may have become due. It costs no more than setting a timer. */
   readonly wake = (): void => {
     if (this.#isAwake || this.#waiting.size === 0) return;
-    const { clock, timers } = this.#ports;
     this.#isAwake = true;
-    timers.after(Math.max(0, this.#nextMs - clock.monotonicMs()), () => {
+    this.#ports.timers.after(0, () => {
       this.#isAwake = false;
-      this.#nextMs = clock.monotonicMs();
-      this.#start("urgent");
-      this.#start("due");
+      this.#startJobs();
     });
   };
 
-  #start(state: "due" | "urgent"): void {
-    for (const job of this.#waiting) {
-      if (this.#running >= this.#pace.runningMax) return;
-      if (job.state() !== state) continue;
-      this.#waiting.delete(job);
-      this.#running++;
-      this.#nextMs += this.#pace.intervalMs;
-      void job.run().then(() => {
-        this.#running--;
-        this.wake();
-      });
+  /** Postpones the next round, for a job that has cost more than most. */
+  charge(costMs: number): void {
+    this.#nextRoundMs += costMs;
+  }
+
+  #startJobs(): void {
+    const { runningMax, intervalMs } = this.#pace;
+    for (const job of this.#waiting) if (this.#running < runningMax && job.state() === "urgent") this.#start(job);
+    if (this.#round.size === 0) this.#beginRound();
+    for (const job of this.#round) {
+      if (this.#running >= runningMax) return;
+      this.#round.delete(job);
+      if (this.#round.size === 0) this.wake();
+      if (job.state() === "waiting") continue;
+      this.charge(intervalMs);
+      this.#start(job);
     }
+  }
+
+  #beginRound(): void {
+    const { clock, timers } = this.#ports;
+    const nowMs = clock.monotonicMs();
+    this.#cancelPause();
+    if (nowMs < this.#nextRoundMs) {
+      this.#cancelPause = timers.after(Math.ceil(this.#nextRoundMs - nowMs), this.wake);
+      return;
+    }
+    this.#nextRoundMs = nowMs;
+    this.#round = new Set([...this.#waiting].filter((job) => job.state() !== "waiting"));
+  }
+
+  #start(job: Job<void>): void {
+    this.#waiting.delete(job);
+    this.#round.delete(job);
+    this.#running++;
+    void job.run().then(() => {
+      this.#running--;
+      this.wake();
+    });
   }
 }
