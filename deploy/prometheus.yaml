@@ -7,6 +7,7 @@ rule_files: [alerts.yaml]
 
 scrape_configs:
   - job_name: quolite
+    # List only members: a guest that is switched off would fire QuoliteNodeDown. The members report on their guests.
     static_configs:
       - targets: ["localhost:4001", "localhost:4003", "localhost:4005"]
     # Without -http-cert, leave out scheme and tls_config.

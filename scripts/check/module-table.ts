@@ -412,6 +412,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cluster/host",
       "cluster/membership",
       "cluster/replication",
+      "service",
       "server/handlers",
       "server/tokens",
     ],

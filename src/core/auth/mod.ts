@@ -23,6 +23,7 @@ export {
   isPermission,
   type Permission,
   permissionsOf,
+  tokenPermissions,
 } from "./permission.ts";
 export { Revocations } from "./revocations.ts";
 export { hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";

@@ -13,7 +13,10 @@ export const clientPermissions = [
   "all",
 ] as const;
 
-const permissions = [...clientPermissions, "replicate", "join", "join-read-only"] as const;
+/** `replicate` admits a guest, which only a token can do. */
+export const tokenPermissions = [...clientPermissions, "replicate"] as const;
+
+const permissions = [...tokenPermissions, "join", "join-read-only"] as const;
 
 export type Permission = (typeof permissions)[number];
 

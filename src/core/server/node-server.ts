@@ -38,7 +38,7 @@ import { ClientService, DirectReads } from "./handlers/mod.ts";
 import type { ClientListener, HttpApiOptions } from "./http-api.ts";
 import { IdleMemory } from "./idle-memory.ts";
 import { isMarkedSecured, markSecured, missingKeyError, watchForTokens } from "./missing-key.ts";
-import { Monitoring, Profiles } from "./monitoring/mod.ts";
+import { addGuestGauges, Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
 import { type DataDir, openDataDir } from "./open-data-dir.ts";
 import { OwnedPorts } from "./owned-ports.ts";
@@ -528,6 +528,7 @@ export class NodeServer {
       stopping: this.#stopping.signal,
       closing: this.#closing.signal,
     });
+    addGuestGauges(this.#monitoring.registry, this.#services.guests);
     this.#clientService.attach(this.#services);
     if (this.#threads === "callerThread") return;
     new IdleMemory(ports, {

@@ -221,6 +221,7 @@ export class NodeServices {
       identities: this.identities,
       clusterWatch: this.clusterWatch,
       workload: this.workload,
+      listGuests: () => this.guests.list(),
       isRestoring: () => options.isRestoring(),
       notified: (founder) => this.formation.notified(founder),
       images: {

@@ -32,6 +32,7 @@ export type {
   Snapshots,
   WebhookPosition,
 } from "./capabilities.ts";
+export type { GuestCounts, GuestList, GuestRow, LocalGuests } from "./guests.ts";
 export {
   catalogResultOf,
   housekeeper,

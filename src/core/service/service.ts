@@ -13,6 +13,7 @@ import type {
 } from "../sql/results/mod.ts";
 import type { StatementFilter } from "../sql/statistics/mod.ts";
 import type { WorkOf } from "../storage/work/mod.ts";
+import type { GuestList } from "./guests.ts";
 import type { PlainObject } from "./plain-value.ts";
 
 /**
@@ -238,6 +239,8 @@ export interface ProbeCall {
 export interface NodesCall extends ProbeCall {
   /** Includes read replicas. */
   readonly nonvoters: boolean;
+  /** Lists the guests of every member, and therefore includes read replicas. */
+  readonly guests: boolean;
 }
 
 /** Request to `/readyz`. */
@@ -305,6 +308,8 @@ export interface NodeReport {
         readonly roundTripNs: bigint;
       }
     | { readonly reachable: false; readonly error: string };
+  /** Only on request. */
+  readonly guests?: GuestList;
 }
 
 /** Result of `/readyz`: the first check that failed, if any. */

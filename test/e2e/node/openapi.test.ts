@@ -255,7 +255,7 @@ test.for(runtimesFor("bun"))("every operation's responses on %s match /openapi.j
   await eventually(() => api.call("stepDown", "wait", { body: { id: second.id } }));
   await eventually(() => api.call("removeNode", "", { body: { id: "unknown" } }));
   await second.kill();
-  for (const query of ["nonvoters", "ver=2"]) await api.call("listNodes", query);
+  for (const query of ["nonvoters", "ver=2", "guests"]) await api.call("listNodes", query);
   await api.call("getCluster");
   await api.call("getReadiness", "", { status: 503 });
 

@@ -2,7 +2,7 @@ import { formatGoDuration } from "../../base/mod.ts";
 import type { NodeReport, PlainStruct, PlainValue } from "../../service/mod.ts";
 
 /** Returns a node's JSON object. Members are in the order of rqlite. */
-export function nodeStruct({ id, addr, voter, leader, probe }: NodeReport): PlainStruct {
+export function nodeStruct({ id, addr, voter, leader, probe, guests }: NodeReport): PlainStruct {
   const members = new Map<string, PlainValue>();
   if (id !== "") members.set("id", id);
   if (probe.reachable && probe.apiUrl !== null) members.set("api_addr", probe.apiUrl);
@@ -17,5 +17,9 @@ export function nodeStruct({ id, addr, voter, leader, probe }: NodeReport): Plai
   } else {
     members.set("error", probe.error);
   }
+  if (guests === undefined) return members;
+  members.set("guests_status", guests.status);
+  if (guests.status !== "ok") members.set("guests_error", guests.error);
+  members.set("guests", guests.status === "ok" ? guests.rows.map((row) => new Map(Object.entries(row))) : null);
   return members;
 }

@@ -36,6 +36,7 @@ export interface Parameters {
   readonly mode: string;
   readonly noleader: boolean;
   readonly nonvoters: boolean;
+  readonly guests: boolean;
   /** The PRAGMAs that are on in a live query or an import. */
   readonly pragmas: readonly string[];
   readonly pretty: boolean;
@@ -95,6 +96,7 @@ export const knownNames = [
   "footer",
   "freshness_strict",
   "from",
+  "guests",
   "header",
   "interval",
   "key",
@@ -249,6 +251,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
     mode: values.get("mode") ?? "deferred",
     noleader: values.has("noleader"),
     nonvoters: values.has("nonvoters"),
+    guests: values.has("guests"),
     pragmas: Object.freeze([...new Set(pragmas)]),
     pretty,
     q,

@@ -227,7 +227,12 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     }),
   },
   cluster: {
-    "GET /nodes": op("listNodes", "Probe the members", json("Nodes"), taking("nonvoters", "ver", ...probing, "pretty")),
+    "GET /nodes": op(
+      "listNodes",
+      "Probe the members",
+      json("Nodes"),
+      taking("nonvoters", "guests", "ver", ...probing, "pretty"),
+    ),
     "GET /cluster": op("getCluster", "Get the state of all members, and the last events", clusterReport, {
       note: "If `Accept` names a stream, the report comes every second.",
       takes: ["pretty"],

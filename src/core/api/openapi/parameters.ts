@@ -131,6 +131,7 @@ export const parameters = {
   "limit.statements": query(upTo(10_000), "The number of rows; 100 by default."),
 
   nonvoters: flag("Includes read replicas."),
+  guests: flag("Lists the connected guests of each member. Implies `nonvoters`."),
   ver: query(choice("1", "2"), "`2` returns a list in `nodes` instead of an object by ID."),
   sync: flag("Waits until this node has caught up with the leader's commits."),
   key: query(string, "Returns only this part. `/status` takes a dotted path, such as `store.leader`."),

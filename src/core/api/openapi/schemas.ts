@@ -1,5 +1,5 @@
 /** JSON Schemas of bodies. Those of responses allow further members, so that a generated client survives an upgrade of its server. */
-import { clientPermissions } from "../../auth/mod.ts";
+import { clientPermissions, tokenPermissions } from "../../auth/mod.ts";
 import { type JsonObject, tableActions } from "../../base/mod.ts";
 import { limitRules } from "../../sql/request/mod.ts";
 
@@ -162,7 +162,7 @@ const administration: Members = {
   },
   NewToken: closed(
     object(
-      { perms: listOf(choice(...clientPermissions, "replicate")) },
+      { perms: listOf(choice(...tokenPermissions)) },
       { tables: tokenTables, db: databaseName, expires: string, subject: string },
     ),
   ),
@@ -184,8 +184,30 @@ const administration: Members = {
   Nodes: anyOf(object({ nodes: listOf(ref("Node")) }), mapOf(ref("Node"))),
   Node: object(
     { version: string, voter: boolean, reachable: boolean, leader: boolean },
-    { id: string, api_addr: string, addr: string, time: number, time_s: string, error: string },
+    {
+      id: string,
+      api_addr: string,
+      addr: string,
+      time: number,
+      time_s: string,
+      error: string,
+      guests_status: choice("ok", "unreachable", "skipped"),
+      guests_error: string,
+      guests: described(nullable(listOf(ref("Guest"))), "Only with the parameter `guests`. Null if they are unknown."),
+    },
   ),
+  Guest: object({
+    name: string,
+    token: string,
+    addr: string,
+    version: string,
+    node: described(string, "The member that serves it."),
+    connected_at: string,
+    index: integer,
+    lag_entries: integer,
+    lag_ms: integer,
+    copying: boolean,
+  }),
   Member: object({
     id: string,
     role: choice("leader", "follower", "candidate", "replica", "unreachable"),

@@ -26,8 +26,8 @@ import { asksForEvents, eventsCallOf, sendEvents } from "./subscriptions.ts";
 export const nodes: FastPathRoute = {
   permissions: ["status"],
   async respond(_, context) {
-    const { nonvoters, timeoutMs, retries, nodesAsArray, pretty } = context.parameters;
-    const reply = await context.service.nodes({ nonvoters, timeoutMs, retries });
+    const { nonvoters, guests, timeoutMs, retries, nodesAsArray, pretty } = context.parameters;
+    const reply = await context.service.nodes({ nonvoters, guests, timeoutMs, retries });
     if (reply.type !== "nodes")
       return refusalResponse(reply, context, { status: 503, message: "store nodes: store not open" });
     const sorted = [...reply.nodes].sort((left, right) => compareByBytes(left.id, right.id));

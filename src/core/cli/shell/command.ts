@@ -5,8 +5,8 @@ export interface Command {
   /** Words after the name, for `.help`. */
   readonly argument?: string;
   readonly sentence: string;
-  /** Returns the words that Tab offers, if `argument` doesn't list them. */
-  choices?(session: Session): Promise<readonly string[]>;
+  /** Returns the words that Tab offers, if `argument` doesn't list them. `typed` is the argument so far. */
+  choices?(session: Session, typed: string): Promise<readonly string[]>;
   /** `argument`: the rest of the line after one space. */
   run(session: Session, argument: string): Promise<void> | void;
 }

@@ -42,7 +42,7 @@ export class Completion {
     if (name !== undefined) {
       const { argument = "", choices } = commands[name.toLowerCase()] ?? {};
       if (choices === undefined) return matching(word, this.#argumentsOf(argument, word));
-      return matching(word.slice(word.lastIndexOf(" ") + 1), await choices(this.#session).catch(() => []));
+      return matching(word.slice(word.lastIndexOf(" ") + 1), await choices(this.#session, word).catch(() => []));
     }
     if (/^\.\w*$/.test(line))
       return matching(

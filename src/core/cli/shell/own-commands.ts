@@ -3,6 +3,7 @@ import { terminated } from "../../sql/words/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
 import { type Command, confirm, dumpArguments, needed, unquoted, userSchema, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
+import { guests } from "./guests-command.ts";
 import { importCommand } from "./import-command.ts";
 import { CommandError, type Session } from "./session.ts";
 import { allModes } from "./table-text.ts";
@@ -106,6 +107,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   top,
   databases,
   tokens,
+  guests,
   dump: dump(rqlite.dump),
   headers,
   import: importCommand,

@@ -1,3 +1,4 @@
+import { tokenPermissions } from "../../auth/mod.ts";
 import { parseJson } from "../../base/mod.ts";
 import type { TokenInfo } from "../../client/mod.ts";
 import type { ApiRequest } from "./api-client.ts";
@@ -57,6 +58,11 @@ async function list(session: Session, db: string): Promise<void> {
 export const tokens: Command = {
   argument: "[list|create|drop …]",
   sentence: "List, create or withdraw the cluster's tokens",
+  async choices(_, typed) {
+    if (!typed.includes(" ")) return ["list", "create", "drop"];
+    const earlier = /^create +\S+ +((?:\S*,)?)[^\s,]*$/.exec(typed)?.[1];
+    return earlier === undefined ? [] : tokenPermissions.map((permission) => earlier + permission);
+  },
   async run(session, argument) {
     const [verb = "list", name = "", perms, ...words] = argument.match(wordPattern) ?? [];
     const path = `tokens/${encodeURIComponent(name)}`;

@@ -2,40 +2,18 @@
 import type { StatementCost } from "../../client/protocol/mod.ts";
 import type { ActivityRow } from "../../service/mod.ts";
 import { statementSorts } from "../../sql/statistics/mod.ts";
-import type { ApiRequest } from "./api-client.ts";
+import { ask, duration, type NodeStatus, noteNodes, printObjects, withoutSemicolon } from "./cluster-reports.ts";
 import { type Command, needed, unquoted, wordsOf } from "./command.ts";
 import { visible } from "./result-text.ts";
 import { CommandError, type Session } from "./session.ts";
-import type { Json } from "./verbatim-json.ts";
-
-interface NodeStatus {
-  readonly id: string;
-  readonly error?: string;
-  readonly status: string;
-  readonly writer_stalled_ms?: number;
-  readonly omitted?: number;
-}
 
 type Report<Lists> = Lists & { readonly nodes: readonly NodeStatus[] };
 
 const topRowsDefault = 5;
 
-async function ask<Lists>(session: Session, method: ApiRequest["method"], path: string): Promise<Report<Lists>> {
-  const { status, line, text } = await session.ask({ method, path });
-  if (status === 200) return JSON.parse(text);
-  if (status === 404 && !text.startsWith("no such"))
-    throw new CommandError("the node runs a version of quolite that is too old for this command");
-  throw new CommandError(visible(`server responded with ${line}: ${text.trim()}`));
-}
-
 const askActivity = (session: Session): Promise<Report<{ activity: readonly ActivityRow[] }>> =>
   ask(session, "GET", "activity");
 
-/** People end commands with a semicolon out of habit. */
-const withoutSemicolon = (argument: string): string => argument.replace(/\s*;$/, "");
-
-const duration = (ms: number): string =>
-  ms < 1000 ? `${Number(ms.toPrecision(3))} ms` : `${(ms / 1000).toFixed(1)} s`;
 const grouped = (count: number): string => String(count).replace(/\B(?=(?:\d{3})+$)/g, ",");
 const databaseOf = (db: string | null): string => (db === null ? "default database" : `database ${db}`);
 
@@ -58,12 +36,6 @@ function costLines(row: StatementCost): readonly string[] {
   ];
 }
 
-/** Other users have written the texts, so control characters are escaped in every mode. */
-function cellOf(value: string | number | boolean | null): Json {
-  if (value === null) return null;
-  return typeof value === "string" ? visible(value) : { "#number": String(Number(value)) };
-}
-
 /** Prints paragraphs in the mode `box`, because a box that fits the window would cut the IDs and the SQL, which people need to copy. */
 function printList<Row extends object>(
   session: Session,
@@ -74,23 +46,7 @@ function printList<Row extends object>(
   if (session.settings.mode === "box") {
     const paragraphs = rows.map((row) => linesOf(row).filter(Boolean).map(visible).join("\n  "));
     session.result(`${paragraphs.join("\n\n") || ifEmpty}\n`);
-  } else if (rows.length === 0 && session.settings.mode !== "json") session.result("");
-  else
-    session.printRows({
-      columns: Object.keys(rows[0] ?? {}),
-      values: rows.map((row) => Object.values(row).map(cellOf)),
-    });
-}
-
-function noteNodes(session: Session, nodes: readonly NodeStatus[]): void {
-  const note = (text: string): void => session.note(visible(text));
-  const skipped = nodes.filter(({ status }) => status === "skipped").length;
-  if (skipped > 0) note(`Outbound-only replicas are not included: ${skipped}`);
-  for (const { id, status, error, writer_stalled_ms: stalledMs, omitted } of nodes) {
-    if (status !== "ok" && status !== "skipped") note(`warning: node ${id} is not included: ${error}`);
-    if (omitted !== undefined) note(`warning: node ${id} has ${omitted} newer requests that are not shown`);
-    if (stalledMs !== undefined) note(`warning: the writer of node ${id} has been stalled for ${duration(stalledMs)}`);
-  }
+  } else printObjects(session, rows);
 }
 
 export const activity: Command = {
@@ -129,7 +85,7 @@ export const top: Command = {
   async run(session, argument) {
     const words = wordsOf(withoutSemicolon(argument));
     if (words.join() === "reset") {
-      const { nodes } = await ask(session, "DELETE", "statements");
+      const { nodes } = await ask<Report<object>>(session, "DELETE", "statements");
       session.note("The statistics of all databases were reset.");
       return noteNodes(session, nodes);
     }
@@ -137,7 +93,7 @@ export const top: Command = {
     for (const word of words) search.set(...topParameter(word));
     const { database } = session.client;
     if (database !== null && !search.has("by")) search.set("db", database);
-    const report = await ask<{ statements: readonly StatementCost[] }>(session, "GET", `statements?${search}`);
+    const report = await ask<Report<{ statements: readonly StatementCost[] }>>(session, "GET", `statements?${search}`);
     printList(session, report.statements, costLines, "No statement has been recorded yet.");
     noteNodes(session, report.nodes);
   },

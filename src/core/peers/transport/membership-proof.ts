@@ -19,6 +19,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "database-room",
   "node-state",
   "clock",
+  "guests",
   "queued",
 ]);
 

@@ -187,6 +187,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   "disk-room": nothing,
   "database-room": nothing,
   clock: nothing,
+  guests: nothing,
   workload: {
     write: ({ to, question }) => [to, ...questionCodec.write(question)],
     read: (reader) => ({ to: reader.id(), question: questionCodec.read(reader) }),
@@ -322,6 +323,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   "disk-room": { write: ({ roomBytes }) => [roomBytes], read: (reader) => ({ roomBytes: reader.natural() }) },
   "database-room": { write: ({ bytesMax }) => [bytesMax], read: (reader) => ({ bytesMax: reader.natural() }) },
   clock: { write: ({ nowMs }) => [nowMs], read: (reader) => ({ nowMs: reader.number() }) },
+  guests: nothing,
   workload: nothing,
   "keep-capturing": { write: ({ since }) => [since], read: (reader) => ({ since: reader.index() }) },
   "use-databases": nothing,

@@ -117,6 +117,8 @@ export interface CallArguments {
   readonly "database-room": Nothing;
   /** Asks for the node's wall clock. Nodes of 0.2.0 reply `unsupported`. */
   readonly clock: Nothing;
+  /** The reply's body is a JSON array of the node's guests. Nodes up to 0.6.0 have none, and reply `unsupported`. */
+  readonly guests: Nothing;
   /** The reply's body is JSON, which may be gzipped (`ClusterWorkload`). Nodes up to 0.5.0 reply `unsupported`. */
   readonly workload: { readonly to: NodeId; readonly question: WorkloadQuestion };
   /** Asks the leader to record row changes for another hour at least. */
@@ -216,6 +218,7 @@ export interface CallValues {
   readonly "database-room": { readonly bytesMax: number };
   /** Unix time. */
   readonly clock: { readonly nowMs: number };
+  readonly guests: Nothing;
   readonly workload: Nothing;
   /** Row changes are available after this index. */
   readonly "keep-capturing": { readonly since: LogIndex };

@@ -6,7 +6,10 @@ import { type GuestHello, type GuestRefusal, guestAbilities } from "../../peers/
 const perTokenMax = 4;
 
 export interface AdmissionFacts {
-  readonly hello: Pick<GuestHello, "version" | "abilities">;
+  readonly hello: GuestHello;
+  readonly hasClusterKey: boolean;
+  /** False with `-node-cert` but without `-node-verify-client`. */
+  readonly verifiesPeers: boolean;
   readonly token: Recognition;
   /** Whether this node has a leader and a recent copy. */
   readonly isCurrent: boolean;
@@ -17,8 +20,11 @@ export interface AdmissionFacts {
 
 type Admission = Outcome<string, GuestRefusal>;
 
-export const refused = (reason: string): Admission => failed({ type: "refused", reason });
+const refused = (reason: string): Admission => failed({ type: "refused", reason });
 export const notCurrent: Admission = failed({ type: "unavailable", reason: "the hub has no leader, or is not ready" });
+
+/** Other secrets, such as the administrator's, can't be withdrawn from a single device. */
+export const isTokenSecret = (secret: string): boolean => secret.startsWith("qlt_");
 
 /** Returns the name of a token that may copy the database. */
 export function judgeToken(token: Recognition): Admission {
@@ -35,6 +41,11 @@ export function judgeToken(token: Recognition): Admission {
 /** Returns the name of the token if the guest may connect. */
 export function decideAdmission(facts: AdmissionFacts): Admission {
   const { hello, guestsMax } = facts;
+  if (!facts.hasClusterKey) return refused("the hub needs -cluster-key to admit guests");
+  // The log contains the cluster's ID, which is then all that the Raft port asks for.
+  if (!facts.verifiesPeers) return refused("a hub with -node-cert needs -node-verify-client to admit guests");
+  if (!isTokenSecret(hello.secret))
+    return refused("the hub doesn't know the token: a guest needs a secret from POST /tokens, which begins with qlt_");
   if (!facts.isCurrent) return notCurrent;
   const token = judgeToken(facts.token);
   if (!token.ok) return token;

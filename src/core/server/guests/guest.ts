@@ -16,6 +16,9 @@ export interface Guest {
   readonly progress: GuestProgress;
 }
 
+/** The time between goals as a fraction of the lag, so that the goals of a stuck guest grow only logarithmically. */
+const goalSpacing = 1 / 8;
+
 export class GuestProgress {
   /** The last entry that the guest claims to have, or 0 if its copy has another history. */
   index: LogIndex = logIndex(0);
@@ -24,8 +27,8 @@ export class GuestProgress {
   needsCopy = false;
   /** The number of the last change of leader that the guest was told of. */
   leadership = -1;
-  /** The commit index at some earlier check, which the guest has yet to reach. */
-  #goal: { readonly index: LogIndex; readonly sinceMs: number } | null = null;
+  /** The commit indexes at earlier checks that the guest has yet to reach, oldest first. */
+  #goals: { readonly index: LogIndex; readonly sinceMs: number }[] = [];
   #sentIndex: LogIndex = logIndex(0);
 
   /** Whether a client waits for the next entries. Asking for the same ones again gives a guest no priority. */
@@ -37,9 +40,13 @@ export class GuestProgress {
     if (through > this.#sentIndex) this.#sentIndex = through;
   }
 
-  /** Returns for how long the guest has lacked some commit. It is as exact as the calls are frequent. */
+  /** Returns a lower bound on how long the guest has lacked some commit. Must be called regularly. */
   measureLagMs(commitIndex: LogIndex, nowMs: number): number {
-    if (this.#goal === null || this.index >= this.#goal.index) this.#goal = { index: commitIndex, sinceMs: nowMs };
-    return nowMs - this.#goal.sinceMs;
+    this.#goals = this.#goals.filter(({ index }) => index > this.index);
+    const lagMs = nowMs - (this.#goals[0]?.sinceMs ?? nowMs);
+    const last = this.#goals.at(-1);
+    const isDue = last === undefined || nowMs - last.sinceMs > lagMs * goalSpacing;
+    if (isDue && commitIndex > (last ?? this).index) this.#goals.push({ index: commitIndex, sinceMs: nowMs });
+    return lagMs;
   }
 }

@@ -1,15 +1,17 @@
 import { hashOfSecret } from "../../auth/mod.ts";
-import { logFields, memoryShare, nodeId, type Outcome } from "../../base/mod.ts";
+import { type LogFields, logFields, memoryShare, nodeId, type Outcome } from "../../base/mod.ts";
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { GuestConnection, type GuestPorts, type IncomingCall, type OutgoingReply } from "../../peers/transport/mod.ts";
 import type { CallName, GuestHello, GuestRefusal } from "../../peers/wire/mod.ts";
 import { type Entropy, type Logger, type PeerSocket, type PeerSocketEvents, randomHex } from "../../ports/mod.ts";
+import type { GuestCounts, GuestRow, LocalGuests } from "../../service/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
-import { decideAdmission, judgeToken, notCurrent, refused } from "./admission.ts";
+import { decideAdmission, isTokenSecret, judgeToken, notCurrent } from "./admission.ts";
 import { type Guest, GuestProgress } from "./guest.ts";
 import { type CallContext, GuestCalls } from "./guest-calls.ts";
 import { GuestFeed, notNow } from "./guest-feed.ts";
+import { GuestLog } from "./guest-log.ts";
 import { GuestMemory } from "./guest-memory.ts";
 
 const guestsMax = 2_000;
@@ -36,17 +38,22 @@ interface GuestsOptions {
 }
 
 /** Admits the guests of one node, and ends the connections that must not go on. */
-export class Guests {
+export class Guests implements LocalGuests {
   readonly #services: HubServices;
   readonly #options: GuestsOptions;
   readonly #memory: GuestMemory;
   readonly #admitted = new Map<GuestConnection, Guest>();
+  readonly #connectionLog: GuestLog;
+  readonly #refusalLog: GuestLog;
+  #refusals = 0;
   /** Null until the first guest is admitted. */
   #context: CallContext | null = null;
 
   constructor(services: HubServices, options: GuestsOptions) {
     this.#services = services;
     this.#options = options;
+    this.#connectionLog = new GuestLog("connections", options.log, options.ports.timers);
+    this.#refusalLog = new GuestLog("refusals", options.log, options.ports.timers);
     const bytesMax = memoryShare(options.config.memoryBytesMax, memoryBytes.most, memoryBytes.least);
     this.#memory = new GuestMemory(bytesMax, () => this.#context?.feed.wake());
   }
@@ -60,36 +67,55 @@ export class Guests {
     return connection;
   }
 
+  get counts(): GuestCounts | null {
+    if (this.#context === null && this.#refusals === 0) return null;
+    return { connected: this.#admitted.size, max: this.#guestsMax, refusals: this.#refusals };
+  }
+
+  list(): readonly GuestRow[] {
+    const { host } = this.#services;
+    const nowMs = host.nowMs();
+    const rows = Array.from(this.#admitted, ([connection, { name, token, version, connectedMs, progress }]) => ({
+      name,
+      token,
+      addr: connection.remoteAddress,
+      version,
+      node: host.cluster.id,
+      connected_at: new Date(connectedMs).toISOString(),
+      index: progress.index,
+      lag_entries: Math.max(0, host.node.commitIndex - progress.index),
+      lag_ms: Math.round(progress.measureLagMs(host.node.commitIndex, nowMs)),
+      copying: progress.needsCopy,
+    }));
+    return rows.sort((left, right) => (left.name < right.name ? -1 : 1));
+  }
+
   get #isCurrent(): boolean {
     const { isOpen, cluster, copy } = this.#services.host;
     return isOpen && cluster.leader !== null && (copy.ageMs ?? ageMsMax) < ageMsMax;
   }
 
-  /** Returns why this node admits no guest at all, or null. */
-  get #closedReason(): string | null {
-    if (this.#services.tokens === null) return "the hub needs -cluster-key to admit guests";
-    // The log contains the cluster's ID, which is then all that the Raft port asks for.
-    if (this.#options.config.nodeTls?.verifyClient === false)
-      return "a hub with -node-cert needs -node-verify-client to admit guests";
-    return null;
+  get #guestsMax(): number {
+    return Math.min(guestsMax, Math.floor(this.#options.connectionsMax / 2));
   }
 
   async #greeted(connection: GuestConnection, hello: GuestHello): Promise<void> {
     const secretHash = hashOfSecret(hello.secret);
-    const isToken = hello.secret.startsWith("qlt_");
+    const isToken = isTokenSecret(hello.secret);
     const found = isToken && this.#isCurrent ? await this.#services.tokens?.find(secretHash, true) : undefined;
     if (connection.isOver) return;
-    const closedReason = this.#closedReason;
     const facts = {
       hello,
+      hasClusterKey: this.#services.tokens !== null,
+      verifiesPeers: this.#options.config.nodeTls?.verifyClient !== false,
       token: found ?? "nobody",
       isCurrent: this.#isCurrent,
       guestsOfToken: [...this.#admitted.values()].filter((guest) => guest.secretHash === secretHash).length,
       guests: this.#admitted.size,
-      guestsMax: Math.min(guestsMax, Math.floor(this.#options.connectionsMax / 2)),
+      guestsMax: this.#guestsMax,
     };
-    const token = closedReason === null ? decideAdmission(facts) : refused(closedReason);
-    if (!token.ok) return connection.refuse(token.error);
+    const token = decideAdmission(facts);
+    if (!token.ok) return this.#refuse(connection, token.error, typeof found === "object" ? found.name : null);
     const { clock, entropy } = this.#options.ports;
     this.#admit(connection, {
       name: nodeId(`${token.value}#${randomHex(entropy, 4)}`),
@@ -103,19 +129,26 @@ export class Guests {
     });
   }
 
+  #refuse(connection: GuestConnection, refusal: GuestRefusal, token: string | null): void {
+    const line = `refused a guest${logFields({ ...originOf(connection), token })}: ${refusal.reason}`;
+    this.#refusals++;
+    this.#refusalLog.add(line, line);
+    connection.refuse(refusal);
+  }
+
   #admit(connection: GuestConnection, guest: Guest): void {
-    const { config, log } = this.#options;
+    const { config } = this.#options;
     this.#context ??= this.#createContext();
     const calls = new GuestCalls(this.#context, guest);
     this.#admitted.set(connection, guest);
     connection.admit(guest.name, Math.min(config.httpBodyBytesMax, this.#memory.bytesMax / 2), {
       nowMs: () => this.#services.host.nowMs(),
       called: (_, call) => this.#serve(calls, guest, call),
-      log: (text) => log.log("guests", text),
+      log: (text) => this.#connectionLog.add(guest.token, text),
     });
-    log.log(
-      "guests",
-      `${guest.name} connected${logFields({ from: connection.remoteAddress, version: guest.version })}`,
+    this.#connectionLog.add(
+      guest.token,
+      `${guest.name} connected${logFields({ ...originOf(connection), version: guest.version })}`,
     );
     this.#watch(connection, guest);
   }
@@ -167,6 +200,11 @@ export class Guests {
     this.#admitted.delete(connection);
     guest.gone.stop();
     this.#context?.feed.left(guest);
-    this.#options.log.log("guests", `${guest.name} disconnected: ${reason}`);
+    this.#connectionLog.add(guest.token, `${guest.name} disconnected: ${reason}`);
   }
+}
+
+function originOf({ remoteAddress }: GuestConnection): LogFields {
+  const [from, via] = remoteAddress.split(" via ");
+  return { from, via };
 }

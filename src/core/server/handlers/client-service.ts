@@ -33,6 +33,8 @@ import {
   type LeaseReply,
   type LoadCall,
   type LoadFileReply,
+  type LocalGuests,
+  type NodeReport,
   type NodesCall,
   type NodesReply,
   type ProbeCall,
@@ -73,6 +75,7 @@ import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
 import type { ClusterWorkload } from "./cluster-workload.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
+import { guestsOf } from "./member-guests.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import type { StatusSources, VacuumTimes } from "./status-report.ts";
@@ -94,6 +97,7 @@ interface NodeServices {
   readonly clusterWatch: ClusterWatch;
   readonly workload: ClusterWorkload;
   readonly probes: NodeProbes;
+  readonly guests: LocalGuests;
   readonly maintenance: { readonly vacuums: VacuumTimes | null };
   /** Aborted when the node's host is closed. */
   readonly closing: AbortSignal;
@@ -266,7 +270,14 @@ export class ClientService implements Service {
 
   async nodes(call: NodesCall): Promise<NodesReply> {
     const services = this.#open;
-    return services === null ? notOpen : { type: "nodes", nodes: await services.probes.nodes(call) };
+    if (services === null) return notOpen;
+    const nodes = await services.probes.nodes(call);
+    if (!call.guests) return { type: "nodes", nodes };
+    const withGuests = async (node: NodeReport): Promise<NodeReport> => ({
+      ...node,
+      guests: await guestsOf(services, node, call.timeoutMs),
+    });
+    return { type: "nodes", nodes: await Promise.all(nodes.map(withGuests)) };
   }
 
   async cluster(): Promise<ClusterReply> {
@@ -317,7 +328,16 @@ export class ClientService implements Service {
     const vacuums = this.#services?.maintenance.vacuums ?? null;
     const databases = (await this.#open?.databases.count()) ?? null;
     const clusterKey = (await this.#services?.tokens?.keyStatus()) ?? null;
-    const state = { sizes, databases, clusterKey, lastBackupMs: this.#lastBackupMs, vacuums, hasBegun: this.#hasBegun };
+    const guests = this.#services?.guests.counts ?? null;
+    const state = {
+      sizes,
+      databases,
+      clusterKey,
+      guests,
+      lastBackupMs: this.#lastBackupMs,
+      vacuums,
+      hasBegun: this.#hasBegun,
+    };
     return { type: "status", report: statusReport(this.#sources, host, state) };
   }
 

@@ -233,7 +233,7 @@ export class ClusterWorkload {
   }
 }
 
-function silenceOf(result: Exclude<CallResult<"workload">, { type: "answered" }>): Silence {
+export function silenceOf(result: Exclude<CallResult<"workload" | "guests">, { type: "answered" }>): Silence {
   if (result.type !== "failed")
     return { status: "unreachable", error: result.reason, mayHaveArrived: result.type === "unanswered" };
   const { error } = result;

@@ -56,8 +56,8 @@ export class NodeProbes {
     return cluster.own !== null && cluster.joinIndex <= node.lastIndex;
   }
 
-  nodes({ nonvoters, ...call }: NodesCall): Promise<readonly NodeReport[]> {
-    const members = this.#host.cluster.configuration.members.filter(({ voter }) => voter || nonvoters);
+  nodes({ nonvoters, guests, ...call }: NodesCall): Promise<readonly NodeReport[]> {
+    const members = this.#host.cluster.configuration.members.filter(({ voter }) => voter || nonvoters || guests);
     return Promise.all(members.map((member) => this.#report(member, member.voter, call)));
   }
 

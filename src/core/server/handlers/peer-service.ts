@@ -18,6 +18,7 @@ import { type AppendEntries, type Configuration, isOtherDataDir, memberOf } from
 import {
   type IncomingCall,
   isForMembers,
+  jsonBody,
   type OutgoingReply,
   otherDataDirText,
   provesMembership,
@@ -50,7 +51,7 @@ import {
   refusalMsMax,
   refusalReply,
 } from "../../requests/local/mod.ts";
-import type { BackupReply, Caller } from "../../service/mod.ts";
+import type { BackupReply, Caller, GuestRow } from "../../service/mod.ts";
 import { joinBatch } from "../../sql/request/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
@@ -71,6 +72,7 @@ const needs: Needs = {
   "disk-room": () => [],
   "database-room": () => [],
   clock: () => [],
+  guests: () => [],
   workload: () => ["all"],
   "keep-capturing": () => [],
   "use-databases": () => [],
@@ -206,6 +208,7 @@ interface PeerServiceOptions {
   /** Called when a node wants to bootstrap a cluster with this one. Returns the reason for refusing, or null. */
   notified(founder: Founder): ReasonCode | null;
   readonly clusterWatch: ClusterWatch;
+  listGuests(): readonly GuestRow[];
   readonly workload: Pick<ClusterWorkload, "answer">;
   readonly images: { readonly [N in ImageCallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 }
@@ -227,6 +230,7 @@ export class PeerService {
       },
       "node-state": async ({ from, args }) => answered(options.clusterWatch.answer(from.id, args.apiUrl)),
       clock: async () => answered({ nowMs: options.clusterWatch.nowMs }),
+      guests: async () => ({ ...answered({}), body: jsonBody(options.listGuests()), isOwned: true }),
       workload: (call) => options.workload.answer(call, callerOf(call)),
       abilities: async () => answered({ names: abilities }),
       heartbeat: (call) => this.#heartbeat(call),

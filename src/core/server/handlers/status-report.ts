@@ -4,7 +4,7 @@ import type { Config } from "../../config/mod.ts";
 import type { NetworkStats } from "../../peers/transport/mod.ts";
 import type { Clock, Process } from "../../ports/mod.ts";
 import type { QueuedWrites } from "../../requests/queue/mod.ts";
-import type { PlainObject, PlainStruct } from "../../service/mod.ts";
+import type { GuestCounts, PlainObject, PlainStruct } from "../../service/mod.ts";
 import type { DirSizes } from "../../storage/work/mod.ts";
 import type { Monitoring, Profiles } from "../monitoring/mod.ts";
 import { storeReport } from "./store-report.ts";
@@ -47,6 +47,7 @@ interface StatusState {
   readonly databases: number | null;
   /** Null without a cluster key. */
   readonly clusterKey: PlainObject | null;
+  readonly guests: GuestCounts | null;
   readonly lastBackupMs: number | null;
   readonly vacuums: VacuumTimes | null;
   /** Whether startup has finished. */
@@ -57,7 +58,7 @@ interface StatusState {
 export function statusReport(
   sources: StatusSources,
   host: NodeHost | null,
-  { sizes, databases, clusterKey, lastBackupMs, vacuums, hasBegun }: StatusState,
+  { sizes, databases, clusterKey, guests, lastBackupMs, vacuums, hasBegun }: StatusState,
 ): PlainObject {
   const { config } = sources;
   const disco = sources.discovery();
@@ -75,6 +76,7 @@ export function statusReport(
     runtime: runtimeReport(sources.process),
     ...(disco === null ? {} : { disco }),
     ...(clusterKey && { cluster_key: clusterKey }),
+    ...(guests && { guests: { ...guests } }),
     ...sources.monitoring.status,
     ...sources.backups.status,
     ...sources.webhook.status,

@@ -3,7 +3,7 @@
  * that they don't know. So a token with rules has only such names: `restricted:query,restricted:tables=…`. An older node grants it
  * nothing, and keeps the rules when it copies the row or seals it with another key.
  */
-import { clientPermissions, type Identity, isPermission, permissionsOf } from "../../auth/mod.ts";
+import { type Identity, isPermission, permissionsOf, tokenPermissions } from "../../auth/mod.ts";
 import { done, failed, type Outcome, parseJson, parseTableRules, rightsOf, type TableRules } from "../../base/mod.ts";
 
 const prefix = "restricted:";
@@ -20,7 +20,7 @@ interface GivenRights {
 /** Validates the fields `perms` and `tables` of a new token, and returns the column's text. `tables` is null without rules. */
 export function encodeRights(perms: unknown, tables: unknown): Outcome<string> {
   if (!Array.isArray(perms) || perms.length === 0 || !perms.every(isPermission))
-    return failed(`perms must be a list with some of ${clientPermissions.join(", ")}, replicate`);
+    return failed(`perms must be a list with some of ${tokenPermissions.join(", ")}`);
   const names = [...new Set<string>(perms)];
   if (tables === null) return done(names.join());
   const rules = parseTableRules(tables);

@@ -282,6 +282,7 @@ const operations: readonly HttpCase[] = [
   ...["/nodes", "/nodes?ver=2&nonvoters&timeout=60s", "/nodes?pretty&bypass&refresh", "/leader"].map((path) =>
     get(path),
   ),
+  get("/nodes?guests"),
   ...["/readyz", "/readyz?noleader", "/readyz?sync&timeout=60s"].map((path) => get(path)),
   ...["/status", "/readyz", "/console/session", "/console/"].map((path) => call("HEAD", path)),
   ...["/", "/?a=1", "/console", "/console/session", "/console/missing.js", "/debug/pprof/missing"].map((path) =>

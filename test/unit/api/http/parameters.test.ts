@@ -157,6 +157,7 @@ describe("URL parameter values", () => {
       mode: "deferred",
       noleader: false,
       nonvoters: false,
+      guests: false,
       pragmas: [],
       pretty: false,
       q: null,

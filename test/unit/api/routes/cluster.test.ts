@@ -77,7 +77,7 @@ describe("/nodes", () => {
   test("/nodes passes nonvoters, timeout and retries to the service", async () => {
     const node = new FakeNode();
     await node.get("/nodes?nonvoters&timeout=2s&retries=3");
-    expect(node.asked).toEqual({ nonvoters: true, timeoutMs: 2000, retries: 3 });
+    expect(node.asked).toEqual({ nonvoters: true, guests: false, timeoutMs: 2000, retries: 3 });
   });
   test("/nodes returns 503 while the store isn't open, and 500 when the service fails", async () => {
     await expectText(await refuse({ type: "not-open" }).get("/nodes"), 503, "store nodes: store not open\n");

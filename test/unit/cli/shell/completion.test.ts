@@ -7,7 +7,7 @@ import { oneLine } from "../../../../src/core/cli/shell/statement-text.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 
 /** A shell whose node has the tables `foo(id, name)` and `my täble(näme)`. */
-function completionOf(os = "linux"): Completion {
+function completionOf(os = "linux", isRqlite = true): Completion {
   const options = readShellOptions([], undefined);
   if (!options.ok || options.value.type !== "run") throw new Error("no options are valid");
   const values = [
@@ -36,7 +36,7 @@ function completionOf(os = "linux"): Completion {
   return new Completion(
     new Session(client, files, {
       os,
-      isRqlite: true,
+      isRqlite,
       bails: false,
       exports: false,
       errorLabel: "ERR!",
@@ -74,4 +74,14 @@ test("the shell joins a statement into one line, unless a line break is in a str
 test("the shell's path completion treats a backslash as a separator only on Windows", async () => {
   expect((await completionOf("windows").suggest(".read dumps\\b")).words).toEqual(["dumps\\b.sql"]);
   expect((await completionOf().suggest(".read dumps\\b")).words).toEqual([]);
+});
+
+test.each([
+  [".gu", [".guests"]],
+  [".tokens c", ["create"]],
+  [".tokens create rep", []],
+  [".tokens create till rep", ["replicate"]],
+  [".tokens create till query,rep", ["query,replicate"]],
+])("quolite's own shell completes %j", async (line, words) => {
+  expect((await completionOf("linux", false).suggest(line)).words).toEqual(words);
 });

@@ -118,6 +118,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "keep-capturing": {},
   "use-databases": {},
   erased: {},
+  guests: {},
   workload: { to: nodeId("n2"), question: { type: "statements", db: "acme", byDatabase: true } },
   lease: { step: "await", id: leaseId(2 ** 52), waitMs: 500 },
   identity: { name: "acme" },
@@ -154,6 +155,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   "database-room": [{ bytesMax: 0 }, { bytesMax: Number.MAX_SAFE_INTEGER }],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
   "use-databases": [{}],
+  guests: [{}],
   workload: [{}],
   lease: [{ ttlMs: 0 }, { ttlMs: 10_000 }],
   identity: [{ identity: null }, { identity: databaseIdentity(-(2 ** 47)) }],
@@ -262,7 +264,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(34);
+  expect(names.length).toBe(35);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

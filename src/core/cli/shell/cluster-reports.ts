@@ -1,0 +1,54 @@
+/** Fetches and prints the lists that a node collects from all members. */
+import type { ApiRequest } from "./api-client.ts";
+import { visible } from "./result-text.ts";
+import { CommandError, type Session } from "./session.ts";
+import type { Json } from "./verbatim-json.ts";
+
+export const nodeTooOld = "the node runs a version of quolite that is too old for this command";
+
+export interface NodeStatus {
+  readonly id: string;
+  readonly error?: string;
+  readonly status: string;
+  readonly writer_stalled_ms?: number;
+  readonly omitted?: number;
+}
+
+export async function ask<Answer>(session: Session, method: ApiRequest["method"], path: string): Promise<Answer> {
+  const { status, line, text } = await session.ask({ method, path });
+  if (status === 200) return JSON.parse(text);
+  if (status === 404 && !text.startsWith("no such")) throw new CommandError(nodeTooOld);
+  throw new CommandError(visible(`server responded with ${line}: ${text.trim()}`));
+}
+
+/** People end commands with a semicolon out of habit. */
+export const withoutSemicolon = (argument: string): string => argument.replace(/\s*;$/, "");
+
+/** Other users have written the texts, so control characters are escaped in every mode. */
+function cellOf(value: string | number | boolean | null): Json {
+  if (value === null) return null;
+  return typeof value === "string" ? visible(value) : { "#number": String(Number(value)) };
+}
+
+export function printObjects(session: Session, rows: readonly object[]): void {
+  if (rows.length === 0 && session.settings.mode !== "json") session.result("");
+  else
+    session.printRows({
+      columns: Object.keys(rows[0] ?? {}),
+      values: rows.map((row) => Object.values(row).map(cellOf)),
+    });
+}
+
+export const duration = (ms: number): string =>
+  ms < 1000 ? `${Number(ms.toPrecision(3))} ms` : `${(ms / 1000).toFixed(1)} s`;
+
+export function noteNodes(session: Session, nodes: readonly NodeStatus[]): void {
+  const note = (text: string): void => session.note(visible(text));
+  const skipped = nodes.filter(({ status }) => status === "skipped").length;
+  if (skipped > 0) note(`Outbound-only replicas are not included: ${skipped}`);
+  for (const { id, status, error, writer_stalled_ms: stalledMs, omitted } of nodes) {
+    if (status !== "ok" && status !== "skipped") note(`warning: node ${id} is not included: ${error}`);
+    if (omitted !== undefined) note(`warning: node ${id} has ${omitted} newer requests that are not shown`);
+    if (stalledMs !== undefined) note(`warning: the writer of node ${id} has been stalled for ${duration(stalledMs)}`);
+  }
+}

@@ -1,0 +1,36 @@
+/** A connected guest in `/nodes?guests`. It travels between members as JSON, so later releases may add fields, but must not rename any. */
+export interface GuestRow {
+  readonly name: string;
+  readonly token: string;
+  readonly addr: string;
+  readonly version: string;
+  /** The member that serves it. */
+  readonly node: string;
+  /** RFC 3339. */
+  readonly connected_at: string;
+  readonly index: number;
+  readonly lag_entries: number;
+  readonly lag_ms: number;
+  /** True while it downloads the database, or waits for its turn to do so. */
+  readonly copying: boolean;
+}
+
+/** The guests of one member. */
+export type GuestList =
+  | { readonly status: "ok"; readonly rows: readonly GuestRow[] }
+  | { readonly status: "unreachable" | "skipped"; readonly error: string };
+
+export interface GuestCounts {
+  readonly connected: number;
+  readonly max: number;
+  /** Since the node started. */
+  readonly refusals: number;
+}
+
+/** The guests of this node. */
+export interface LocalGuests {
+  /** Null until a guest has tried to connect. */
+  readonly counts: GuestCounts | null;
+  /** Sorted by name. */
+  list(): readonly GuestRow[];
+}
