@@ -26,7 +26,7 @@ export async function trackedFetch(url: string, init: RequestInit & { body: Blob
 }
 
 /** Runs a request with a signal that aborts once the link has been idle for `limitMs`. */
-export async function unlessSilent(limitMs: number, run: (signal: AbortSignal) => Promise<void>): Promise<void> {
+export async function unlessSilent<T>(limitMs: number, run: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const limit = new AbortController();
   const check = (): void => {
     const leftMs = Math.max(receivedMs, ...Array.from(uploads, ({ dueMs }) => dueMs)) + limitMs - performance.now();
@@ -34,5 +34,5 @@ export async function unlessSilent(limitMs: number, run: (signal: AbortSignal) =
     else limit.abort(new DOMException("no response in time", "TimeoutError"));
   };
   let timer = setTimeout(check, limitMs);
-  await run(limit.signal).finally(() => clearTimeout(timer));
+  return run(limit.signal).finally(() => clearTimeout(timer));
 }

@@ -14,6 +14,7 @@ import {
   spareVoters,
 } from "../state/cluster.ts";
 import { Backups, Restore } from "./backups.tsx";
+import { Guests } from "./guests.tsx";
 import { Members } from "./members.tsx";
 import { Space } from "./space.tsx";
 
@@ -91,6 +92,7 @@ function Overview({ state }: { readonly state: Cluster }): VNode {
           See it recover: run <code>kill -9 {pid}</code> and watch this page. Then start the node as you did before.
         </p>
       )}
+      {session.value?.methods.includes("token") && <Guests timeMs={state.time} />}
       {events.length > 0 && <h2>What happened</h2>}
       <ol class="events">
         {events.slice(0, eventsShown).map((event, at) => (

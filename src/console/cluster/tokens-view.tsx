@@ -17,7 +17,7 @@ const pathOf = (name: string): string => `tokens/${encodeURIComponent(name)}`;
 const headings = ["Name", "Permissions", "Database", "Tables", "Expires", "Action"];
 const fields = {
   Name: { name: "name", required: true },
-  Permissions: { name: "perms", required: true, defaultValue: "query, execute" },
+  Permissions: { name: "perms", required: true, defaultValue: "query, execute", list: "usual-perms" },
   Database: { name: "db", placeholder: "all", defaultValue: database ?? "" },
   Tables: { name: "tables", placeholder: 'all, or {"readings":["insert"]}', size: 28 },
   "Expires in": { name: "expires", placeholder: "never, or 720h" },
@@ -85,6 +85,12 @@ export function TokensView(): VNode {
               {label} <input {...field} autocomplete="off" autocapitalize="none" spellcheck={false} />
             </label>
           ))}
+          <datalist id="usual-perms">
+            <option value="query">Reads</option>
+            <option value="query, execute">Reads and writes</option>
+            <option value="query, replicate">A guest that reads</option>
+            <option value="query, execute, replicate">A guest that reads and writes</option>
+          </datalist>
           <button type="submit" class="main" aria-disabled={isBusy || undefined}>
             Create
           </button>

@@ -4,11 +4,14 @@ import { writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { bareGuest, guestSecret } from "../../support/bare-guest.ts";
 import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
+import { adminToken } from "../../support/cluster-key.ts";
 import { adminSecret, keyFile } from "../../support/fixed-key.ts";
 import { freePort } from "../../support/free-port.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
+import { clusterKeyFlags } from "../../support/secured-cluster.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser } from "./tab.ts";
@@ -69,6 +72,22 @@ describe.skipIf(!hasChromium)("the console", () => {
     await admin.shows(".tokens tbody, .tokens code", /^$/);
     await shop.page.reload();
     await shop.button("Use a token").waitFor();
+  });
+
+  test("the console offers the permissions of a guest, and lists and filters the connected guests", async () => {
+    const hub = (await startCluster(["bun"], clusterKeyFlags())).node(1);
+    for (let till = 1; till <= 12; till++) await bareGuest(hub, await guestSecret(hub, `till-${till}`));
+    const tab = await logIn(hub.url, adminToken);
+    await tab.shows('#usual-perms [value$="replicate"]', "A guest");
+    await tab.link("Cluster").click();
+    await tab.shows(".guests p", "12 connected, 0 behind, 12 copying.");
+    const rows = tab.page.locator(".guests tbody tr");
+    expect(await rows.count()).toBe(10);
+    await tab.button("Show more").click();
+    await expect.poll(() => rows.count()).toBe(12);
+    await tab.page.getByLabel("Filter guests").fill("TILL-12");
+    await tab.shows(rows, /^till-12#.*127\.0\.0\.1v9\.9\.9n1copying.*$/);
+    expect(await tab.violations()).toEqual([]);
   });
 
   test("the console creates a token that is limited to tables, and offers its holder only what it allows", async () => {
