@@ -142,6 +142,7 @@ export class NodeServer {
   readonly #started = Promise.withResolvers<NodeExit>();
   readonly #foundCopy = Promise.withResolvers<NodeExit>();
   readonly #ended = Promise.withResolvers<NodeExit>();
+  readonly #unlocked = Promise.withResolvers<void>();
   #state: "new" | "running" | "stopping" | "failing" = "new";
   /** Settles once the ports and the data directory are open, or startup has failed. */
   #opening: Promise<void> = Promise.resolve();
@@ -273,6 +274,11 @@ export class NodeServer {
   /** Settles once the node has stopped, whether by `stop` or by a failure. */
   get ended(): Promise<NodeExit> {
     return this.#ended.promise;
+  }
+
+  /** Settles once another run can open the data directory. A busy thread can delay that beyond `ended`. */
+  get unlocked(): Promise<void> {
+    return this.#unlocked.promise;
   }
 
   /** Resolves once the node is in its cluster and serves requests. After an error the node has stopped. */
@@ -692,7 +698,10 @@ export class NodeServer {
   /** Unlocks the data directory only once the threads have exited, since they may still write. A busy one may outlive the node. */
   async #release(end: NodeExit): Promise<void> {
     this.#closing.abort();
-    const unlock = (): void => this.#dir?.unlock();
+    const unlock = (): void => {
+      this.#dir?.unlock();
+      this.#unlocked.resolve();
+    };
     try {
       await this.#owned.release(unlock);
     } catch (error) {

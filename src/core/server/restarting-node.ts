@@ -11,6 +11,7 @@ export class RestartingNode {
   #current: NodeServer;
   /** Settles when the next run serves requests, or when there will be none. */
   #next = Promise.withResolvers<NodeExit>();
+  readonly #stopCalled = Promise.withResolvers<void>();
   #state: "running" | "stopping" | "ended" = "running";
 
   /** `start` starts each run, and resolves when that run may get requests. */
@@ -33,6 +34,7 @@ export class RestartingNode {
 
   stop(): Promise<NodeExit> {
     if (this.#state === "running") this.#state = "stopping";
+    this.#stopCalled.resolve();
     void this.#newest.stop();
     return this.ended;
   }
@@ -48,6 +50,7 @@ export class RestartingNode {
       }
       const end = await node.ended;
       const isSuperseded = !end.ok && end.error.type === "superseded";
+      if (isSuperseded) await Promise.race([node.unlocked, this.#stopCalled.promise]);
       if (!isSuperseded || this.#state === "stopping") {
         const hasFailedToStart = !started.ok && this.#state === "running";
         this.#state = "ended";
