@@ -72,6 +72,8 @@ interface NodeServicesOptions {
 const renewalsMin = 60;
 /** Timeout for writing this node's new address into the configuration. */
 const recordMsMax = 10_000;
+/** A guest needs up to seven round trips to hear of a leader, of 600 ms each by satellite. */
+const hubContactMsMax = 5_000;
 
 /** The parts that serve clients and other nodes, built around a node's host. */
 export class NodeServices {
@@ -133,7 +135,8 @@ export class NodeServices {
     this.local.automaticKeys.members = abilities;
     this.guard = new JoinGuard(host, abilities);
     this.membership = new Membership(this, place, raft, ports);
-    const waitMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);
+    const electionMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);
+    const waitMsMax = config.hub === null ? electionMsMax : Math.max(electionMsMax, hubContactMsMax);
     this.leaderWatch = new LeaderWatch(host.cluster, clock, timers, waitMsMax);
     const client = new LeaderClient(host, this.leaderWatch);
     this.forwarder = new Forwarder(client, this.local);

@@ -147,19 +147,23 @@ export class HubFollower {
   /** Asks for news until that fails. Returns the reason. */
   async #follow(connection: HubConnection): Promise<string> {
     const host = this.#host;
-    let connectedMs: number | null = null;
+    // Requests need to know the leader, whose name would otherwise arrive only with the missed entries.
+    const greeting = await this.#ask(connection, true);
+    if (typeof greeting === "string") return greeting;
+    this.#options.log.log("hub", `connected to the hub as ${connection.name}`);
+    const connectedMs = host.nowMs();
     let stalls = 0;
     for (;;) {
       const before = host.node.commitIndex;
       const update = await this.#ask(connection, false);
-      if (connectedMs !== null && host.nowMs() - connectedMs >= lastingMs) this.#outageSinceMs = host.nowMs();
+      if (host.nowMs() - connectedMs >= lastingMs) this.#outageSinceMs = host.nowMs();
       if (typeof update === "string") return update;
-      if (connectedMs === null) this.#options.log.log("hub", `connected to the hub as ${connection.name}`);
-      connectedMs ??= host.nowMs();
       await this.#keepAliveWhile(
         connection,
         () => this.#replacing !== null || (host.node.isApplying && !host.isContradicted),
       );
+      // A snapshot doesn't tell whether it is still current, and an idle hub would say so only with its next keepalive.
+      if (update.news.type === "snapshot") await this.#ask(connection, true);
       const isBehind = update.isOtherHistory || update.commitIndex > before;
       stalls = isBehind && update.leader !== null && host.node.commitIndex === before ? stalls + 1 : 0;
       if (stalls === 0) continue;
