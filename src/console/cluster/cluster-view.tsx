@@ -54,6 +54,8 @@ const eventsShown = 12;
 
 function summaryOf(state: Cluster): string {
   const { nodes, leader } = state;
+  if (nodes.length === 1 && nodes[0]?.role === "replica")
+    return `This node is a guest, and ${leader === null ? "gets no updates from" : "follows"} its hub.`;
   if (nodes.length === 1) return "One node. With three, one may fail.";
   const answering = `${nodes.filter(isUp).length} of ${nodes.length} nodes answer.`;
   const spare = spareVoters(state);

@@ -44,6 +44,16 @@ export class ClusterState {
     return all.filter(({ id }) => id !== this.id);
   }
 
+  /**
+   * The cluster as this node's clients see it. A guest shows only itself, and as the leader even while it is offline, because drivers move
+   * to the leader that they are told of, and refuse to work without one.
+   */
+  get shown(): { readonly members: readonly Member[]; readonly leader: Member | null } {
+    if (!this.isGuest) return { members: this.configuration.members, leader: this.leaderMember };
+    const { own } = this;
+    return { members: own === null ? [] : [own], leader: own };
+  }
+
   /** Returns null if the node is not a member. */
   addressOf(id: NodeId): string | null {
     return this.others.find((member) => member.id === id)?.address ?? null;

@@ -104,6 +104,8 @@ interface NodeServices {
 }
 
 const notOpen: Refusal = { type: "not-open" };
+const onlyAtHub = refusal("UNSUPPORTED", "this node is a guest, which can't do this: send the request to the hub");
+const backupAtHub = refusal("UNSUPPORTED", `${onlyAtHub.message}, or add noleader to back up this node's copy`);
 
 /**
  * Serves client requests on this node if possible, and forwards the others to the leader. Refuses with "not-open" until `attach` has been
@@ -142,6 +144,7 @@ export class ClientService implements Service {
   submit(call: ServiceCall, caller: Caller): Reply | Promise<Reply> {
     const services = this.#open;
     if (services === null) return unopened(call);
+    if (services.host.cluster.isGuest && (call.endpoint === "catalog" || call.endpoint === "load")) return onlyAtHub;
     if (call.endpoint === "catalog") return services.databases.command(call, caller, () => run(services, call, caller));
     if (call.requestOptions.options.database === undefined) return run(services, call, caller);
     return andThen(run(services, call, caller), (reply) => {
@@ -191,6 +194,7 @@ export class ClientService implements Service {
   async tokens(call: TokenCall, caller: Caller): Promise<TokenReply> {
     const services = this.#open;
     if (services === null) return notOpen;
+    if (services.host.cluster.isGuest) return onlyAtHub;
     if (services.tokens !== null) return untilClosed(services.tokens.serve(call, caller), services.closing);
     return refusal("UNSUPPORTED", "tokens need -cluster-key on every node: create one with quolite key");
   }
@@ -205,6 +209,7 @@ export class ClientService implements Service {
     if (services === null) return notOpen;
     const reply = await services.local.backup(call, caller);
     if (reply.type !== "not-leader") return reply;
+    if (services.host.cluster.isGuest) return backupAtHub;
     return call.redirect ? services.forwarder.leaderUrl(call) : services.forwarder.backup(call, caller);
   }
 
@@ -216,6 +221,7 @@ export class ClientService implements Service {
     const services = this.#open;
     if (services === null) return notOpen;
     const { host, local, closing } = services;
+    if (host.cluster.isGuest) return onlyAtHub;
     if (host.cluster.configuration.members.length > 1) {
       const reason = host.cluster.role === "leader" ? "not single-node" : "not leader";
       const message = `${reason}: this node is in a cluster, so use /db/load, which replaces the database on all nodes`;
@@ -365,6 +371,7 @@ export class ClientService implements Service {
     const services = this.#open;
     if (services === null) return notOpen;
     const { host, forwarder, closing } = services;
+    if (host.cluster.isGuest) return onlyAtHub;
     if (call.redirect && host.cluster.role !== "leader") return untilClosed(forwarder.leaderUrl(call), closing);
     return untilClosed(run(forwarder), closing);
   }
@@ -390,7 +397,9 @@ function run(services: NodeServices, call: ServiceCall, caller: Caller): Reply |
   return andThen(services.local.statements(call, caller), (reply) => {
     if (call.endpoint === "load") services.leases.keeper?.replaced(call.requestOptions.options.database);
     if (reply.type !== "not-leader") return reply;
-    if (call.requestOptions.redirect) return services.forwarder.leaderUrl(call.requestOptions);
+    // A guest's clients have neither a route to the leader nor credentials for it.
+    if (call.requestOptions.redirect && !services.host.cluster.isGuest)
+      return services.forwarder.leaderUrl(call.requestOptions);
     const forwarded = services.statementForwarder.statements(call, caller, reply.isRead);
     // A write gives up its body, as it does on the leader.
     return reply.isRead || isShort(call.body) ? forwarded : forwarded.finally(() => freeIfLong(call.body));

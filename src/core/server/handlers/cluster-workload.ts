@@ -154,7 +154,7 @@ export class ClusterWorkload {
 
   /** Implements `EndRemotely`. */
   async #endLinked(address: string, link: string, caller: Caller): Promise<EndOutcome | null> {
-    const member = this.#host.cluster.others.find((other) => other.address === address);
+    const member = this.#others.find((other) => other.address === address);
     if (member === undefined) return null;
     const asked = await this.#ask(member, { type: "end", id: link }, caller);
     if (asked.status === "ok") return asked.answer;
@@ -162,10 +162,16 @@ export class ClusterWorkload {
     return { type: "unknown", reason: `node ${member.id}, which takes part in it, is unreachable: ${asked.error}` };
   }
 
+  /** A guest may not ask its hub's members. */
+  get #others(): readonly NodeAddress[] {
+    const { isGuest, others } = this.#host.cluster;
+    return isGuest ? [] : others;
+  }
+
   /** In the order of their IDs. This node is among them even before it has joined, and needs no address. */
   get #members(): readonly NodeAddress[] {
-    const { id, others } = this.#host.cluster;
-    return [{ id, address: "" }, ...others].sort((left, right) => (left.id < right.id ? -1 : 1));
+    const { id } = this.#host.cluster;
+    return [{ id, address: "" }, ...this.#others].sort((left, right) => (left.id < right.id ? -1 : 1));
   }
 
   #askAll<Q extends WorkloadQuestion>(question: Q, caller: Caller): Promise<Asked<Answers[Q["type"]]>[]> {

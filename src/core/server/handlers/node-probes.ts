@@ -57,12 +57,13 @@ export class NodeProbes {
   }
 
   nodes({ nonvoters, guests, ...call }: NodesCall): Promise<readonly NodeReport[]> {
-    const members = this.#host.cluster.configuration.members.filter(({ voter }) => voter || nonvoters || guests);
+    const { shown, isGuest } = this.#host.cluster;
+    const members = shown.members.filter(({ voter }) => voter || nonvoters || guests || isGuest);
     return Promise.all(members.map((member) => this.#report(member, member.voter, call)));
   }
 
   async leader(call: ProbeCall): Promise<LeaderReply> {
-    const leader = this.#host.cluster.leaderMember;
+    const { leader } = this.#host.cluster.shown;
     if (leader === null) return { type: "no-leader" };
     return { type: "leader", node: await this.#report(leader, leader.voter, call) };
   }
@@ -71,12 +72,13 @@ export class NodeProbes {
     const tunnel = this.#host.network.tunnelFrom(address);
     const answer = (tunnel && this.#tunnelAnswers.get(tunnel)) ?? (await this.#ask({ id, address }, call));
     if (tunnel !== undefined && answer.type === "meta") this.#tunnelAnswers.set(tunnel, answer);
+    const { shown, isGuest } = this.#host.cluster;
     // An unreachable node is not reported as the leader.
-    const leader = answer.type === "meta" && this.#host.cluster.leader === id;
+    const leader = answer.type === "meta" && shown.leader?.id === id;
     const about = { id, addr: address, voter, leader };
     if (answer.type === "silent") return { ...about, probe: { reachable: false, error: answer.reason } };
     const { meta, roundTripNs } = answer;
-    const apiUrl = isOutboundAddress(address) ? null : meta.apiUrl;
+    const apiUrl = isOutboundAddress(address) && !isGuest ? null : meta.apiUrl;
     return { ...about, probe: { reachable: true, apiUrl, version: meta.version, roundTripNs } };
   }
 
@@ -89,7 +91,7 @@ export class NodeProbes {
     if (percent !== null && (cluster.own === null || this.#mayHaveLeft)) return { type: "copying", percent };
     // A joining node hears from the leader before it knows the members.
     if (leader === null) return { type: cluster.leader === null ? "no-leader" : "store-not-ready" };
-    const answer = await this.#ask(leader, { timeoutMs, retries });
+    const answer = await this.#ask(this.#witnessOf(leader, sync), { timeoutMs, retries });
     if (answer.type === "silent") return { type: "leader-not-contactable", reason: answer.reason };
     const index = Math.max(1, answer.meta.commitIndex);
     if (this.#mayHaveLeft && (await this.#reaches(index, sync ? timeoutMs : commitLagMs)))
@@ -101,6 +103,11 @@ export class NodeProbes {
     if (this.#host.writer.isStalled) return { type: "writer-stalled", busyMs: this.#host.writer.busyMs };
     if (!sync) return { type: "ready" };
     return (await this.#reaches(index, timeoutMs)) ? { type: "ready" } : { type: "sync-timeout" };
+  }
+
+  /** A guest's link may be metered, and its keepalives already show that the hub is there, so it asks the hub only for `sync`. */
+  #witnessOf(leader: NodeAddress, sync: boolean): NodeAddress {
+    return sync ? leader : (this.#host.cluster.shown.leader ?? leader);
   }
 
   /** Returns whether this node commits entry `index` in time. */

@@ -9,7 +9,7 @@ import type { DirSizes } from "../../storage/work/mod.ts";
 export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, hasBegun: boolean): PlainObject {
   const { commitIndex } = host.node;
   const diskFull = host.disk.reason ?? host.disk.downloadError;
-  const leader = hasBegun ? host.cluster.leaderMember : null;
+  const leader = hasBegun ? host.cluster.shown.leader : null;
   return {
     addr: config.raftAdvertised.text,
     apply_timeout: goDuration(config.applyTimeoutMs),
@@ -31,7 +31,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
     heartbeat_timeout: goDuration(config.heartbeatTimeoutMs),
     leader: { addr: leader?.address ?? "", node_id: leader?.id ?? "" },
     node_id: host.cluster.id,
-    nodes: host.cluster.configuration.members.map(
+    nodes: host.cluster.shown.members.map(
       ({ id, address, voter }): PlainStruct =>
         new Map([
           ["id", id],
@@ -41,7 +41,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
     ),
     open: {},
     raft: raftReport(config, host, sizes),
-    ready: leader !== null,
+    ready: hasBegun && host.cluster.leaderMember !== null,
     reap_read_only_timeout: goDuration(config.reapReadOnlyTimeoutMs),
     reap_timeout: goDuration(config.reapTimeoutMs),
     snapshot_interval: goDuration(config.checkpointIntervalMs),

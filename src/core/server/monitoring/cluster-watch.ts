@@ -75,8 +75,8 @@ export class ClusterWatch implements ClusterReports {
 
   /** Polls the other members. Concurrent callers share one poll. */
   refresh(): Promise<void> {
-    const { id, configuration } = this.#host.cluster;
-    const others = configuration.members.filter((member) => member.id !== id);
+    const { id, shown } = this.#host.cluster;
+    const others = shown.members.filter((member) => member.id !== id);
     this.#asking ??= Promise.all(others.map((member) => this.#ask(member))).then(() => {
       this.#asking = null;
     });
@@ -84,9 +84,9 @@ export class ClusterWatch implements ClusterReports {
   }
 
   report(): PlainObject {
-    const { id, leader, term, configuration } = this.#host.cluster;
+    const { id, leader, term, shown } = this.#host.cluster;
     const own: Known = { state: { ...this.#ownState(), clockOffsetMs: 0 }, isReachable: true };
-    const members = configuration.members
+    const members = shown.members
       .map((member) => ({ member, known: member.id === id ? own : this.#known.get(member.id) }))
       .sort((left, right) => (left.member.id < right.member.id ? -1 : 1));
     const newestIndex = Math.max(0, ...members.map(({ known }) => known?.state.commitIndex ?? 0));
@@ -190,7 +190,7 @@ export class ClusterWatch implements ClusterReports {
   }
 
   #memberIds(): readonly NodeId[] {
-    return this.#host.cluster.configuration.members.map(({ id }) => id);
+    return this.#host.cluster.shown.members.map(({ id }) => id);
   }
 
   #note(type: EventType, node: NodeId | null): void {
