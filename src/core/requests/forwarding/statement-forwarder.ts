@@ -55,7 +55,19 @@ export class StatementForwarder {
   /** Forwards statements that this node could not run itself. `isRead` tells whether it had classified them as a read. */
   statements(call: ServiceCall, client: Caller, isRead: boolean): Promise<Reply> {
     const expectsOutages = call.requestOptions.level === "none" && call.format !== null && isHrana(call.format);
-    return expectsOutages ? this.#untilCutOff(call, client, isRead) : this.#statements(call, client, isRead);
+    const reply = expectsOutages ? this.#untilCutOff(call, client, isRead) : this.#statements(call, client, isRead);
+    return this.#runners.client.host.cluster.isGuest ? this.#withinToken(reply, call, client) : reply;
+  }
+
+  /** Hrana requests of a user who may not write run as queries. A guest learns only from a refusal that its token is such a user. */
+  async #withinToken(first: Promise<Reply>, call: ServiceCall, client: Caller): Promise<Reply> {
+    const reply = await first;
+    if (reply.type !== "text" || reply.code !== "UNAUTHORIZED") return reply;
+    if (call.endpoint !== "request" || !isHrana(call.format) || hasKey(call) || summaryOfWork(call).writes)
+      return { ...reply, message: `${reply.message}: the token of this guest doesn't allow it` };
+    const query = { ...call, endpoint: "query" } as const;
+    const here = await this.#runners.local.statements(query, client);
+    return here.type === "not-leader" ? this.statements(query, client, here.isRead) : here;
   }
 
   /** An application that reads the local copy has to stay responsive offline, so its writes don't wait for a silent leader until their timeout. */
