@@ -12,6 +12,7 @@ const memberFlags: readonly OptionName[] = [
   "disco-mode",
   "cluster-key",
   "node-cert",
+  "raft-outbound-only",
   "raft-cluster-remove-shutdown",
   "replicate",
   "auto-backup",
@@ -40,11 +41,18 @@ export function hubOf(
   if (caFile !== "" && url.value.startsWith("ws:")) return failed("-hub-ca-cert needs a -hub with wss:// or https://");
   const conflict = memberFlags.find((name) => values[name] !== optionTable[name].initial);
   if (conflict !== undefined) return failed(`-${conflict} is for members of a cluster, so it can't be used with -hub`);
-  if (!isLoopback(httpAddress) && values.auth === "" && !values["http-verify-client"])
-    return failed(
-      "a guest can't verify the cluster's tokens, so its -http-addr must be on localhost, or it needs -auth",
-    );
-  return done({ url: url.value, tokenFile, caFile: caFile || null });
+  const error = httpError(values, httpAddress);
+  return error === null ? done({ url: url.value, tokenFile, caFile: caFile || null }) : failed(error);
+}
+
+/** Returns why the HTTP port can't be secured like this without a cluster key, or null. */
+function httpError(values: ParsedFlags<typeof optionTable>["values"], httpAddress: Address): string | null {
+  if (values["http-cert"] === "auto" && values["http-key"] === "")
+    return "a guest has no cluster key for -http-cert auto, so give it a certificate and -http-key";
+  if (values.auth !== "") return null;
+  if (values["auth-jwks"] !== "" || values["auth-jwt-key"] !== "") return "on a guest, JWTs also need -auth";
+  if (isLoopback(httpAddress) || values["http-verify-client"]) return null;
+  return "a guest can't verify the cluster's tokens, so its -http-addr must be on localhost, or it needs -auth";
 }
 
 function webSocketUrlOf(text: string): Outcome<string> {

@@ -132,9 +132,10 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   files.makeDir(dir);
   const stored = readCurrent(files, config.dataDir);
   if (!stored.ok) return stored;
+  if (lacksHub(config, stored.value))
+    return failed(`${config.dataDir} belongs to a guest: add -hub and -hub-token, or use another data directory`);
   const nonce = stored.value?.nonce ?? makeNonce(ports.entropy);
-  // A guest must never find itself among the members, whatever they are called.
-  const guestId = config.hub === null ? null : nodeId(`guest-${nonce}`);
+  const guestId = config.hub === null ? null : guestIdOf(nonce);
   const own = chooseId(config, stored.value?.id ?? guestId);
   if (!own.ok) return own;
   const { id, notices } = own.value;
@@ -197,6 +198,12 @@ function readCurrent(files: Files, dataDir: string): Outcome<StoredIdentity | nu
   if (!stored.ok || stored.value === null || !files.exists(`${dataDir}/${dataPaths.replacementFile}`)) return stored;
   return done({ ...stored.value, cluster: null, members: [], index: logIndex(0) });
 }
+
+/** A guest must never find itself among the members, whatever they are called. */
+const guestIdOf = (nonce: string): NodeId => nodeId(`guest-${nonce}`);
+
+const lacksHub = ({ hub }: Config, stored: StoredIdentity | null): boolean =>
+  hub === null && stored !== null && stored.nonce !== null && stored.id === guestIdOf(stored.nonce);
 
 const raftDir = ({ dataDir }: Config): string => `${dataDir}/raft`;
 
