@@ -11,14 +11,22 @@ const load = (name: string) => import(`../../src/runtime/${runtime}/${name}.ts`)
 
 export const ports: RuntimePorts = (await load("ports")).ports;
 
-/** Returns Node's `open`, with threads that run the bundle of `test/support/thread-program.ts`. */
-async function openWithBundle(program: string): Promise<Open> {
+/** Returns Node's ports, with threads that run the bundle of `test/support/thread-program.ts`. */
+async function portsWithBundle(program: string): Promise<RuntimePorts> {
   const { threadsOf } = await load("workers");
   const serving = new URL("../../src/runtime/node/serving.ts", import.meta.url);
   const workers = createWorkers(threadsOf(pathToFileURL(program)), threadsOf(serving));
-  return createOpen({ ...ports, workers }, { tmpdir, mkdtempSync, rmSync }, (url, options) => fetch(url, options));
+  return { ...ports, workers };
 }
 
 const program = runtime === "node" ? process.env.QUOLITE_THREAD_PROGRAM : undefined;
 
-export const open: Open = program === undefined ? (await load("library")).open : await openWithBundle(program);
+/** Returns an `open` in which `change` has replaced some of the ports. */
+export async function openWith(change: (usual: RuntimePorts) => Partial<RuntimePorts>): Promise<Open> {
+  const usual = program === undefined ? ports : await portsWithBundle(program);
+  return createOpen({ ...usual, ...change(usual) }, { tmpdir, mkdtempSync, rmSync }, (url, options) =>
+    fetch(url, options),
+  );
+}
+
+export const open: Open = program === undefined ? (await load("library")).open : await openWith(() => ({}));
