@@ -4,7 +4,7 @@ import { type Command, confirm, dumpArguments, needed, pathOf, userSchema } from
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
 import { readScript } from "./script-file.ts";
-import { type ApiResponse, CommandError, levels, type Session, upload } from "./session.ts";
+import { type ApiResponse, CommandError, levels, readAnswer, type Session, upload } from "./session.ts";
 import { openInput, openOutput, saveBody } from "./shell-files.ts";
 import { isCommand, isExit, splitScript } from "./statement-lines.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
@@ -23,14 +23,15 @@ const switchOf = (name: (typeof switches)[number], sentence: string): Command =>
   },
 });
 
+function errorOf({ status, line, text }: ApiResponse, colon: string): CommandError {
+  if (status === 401) return new CommandError("unauthorized");
+  return new CommandError(`server responded with${colon} ${line}${text === "" ? "" : `: ${text.trim()}`}`);
+}
+
 /** Sends a request whose only good answers are 200 and 204. */
 async function askFor(session: Session, request: ApiRequest, colon = ""): Promise<ApiResponse> {
   const answer = await session.ask(request);
-  if (answer.status === 401) throw new CommandError("unauthorized");
-  if (answer.status !== 200 && answer.status !== 204)
-    throw new CommandError(
-      `server responded with${colon} ${answer.line}${answer.text === "" ? "" : `: ${answer.text.trim()}`}`,
-    );
+  if (answer.status !== 200 && answer.status !== 204) throw errorOf(answer, colon);
   return answer;
 }
 
@@ -46,9 +47,7 @@ async function sayTree(session: Session, path: string, key: string): Promise<voi
 /** Saves an answer's body in a file. */
 async function download(session: Session, path: string, file: string, done: string): Promise<void> {
   await session.client.send({ method: "GET", path }, async (response) => {
-    if (response.status === 401) throw new CommandError("unauthorized");
-    if (response.status !== 200)
-      throw new CommandError(`server responded with: ${response.status} ${response.statusText}`);
+    if (response.status !== 200) throw errorOf(await readAnswer(response), ":");
     await saveBody(session, file, response);
   });
   session.say(done);

@@ -226,10 +226,7 @@ export class Session {
 
   /** Throws NoResponseError. */
   ask(request: ApiRequest): Promise<ApiResponse> {
-    return this.client.send(request, async (response) => {
-      const text = new TextDecoder().decode(await readResponse(response, answerBytesMax));
-      return { status: response.status, line: statusLine(response), headers: response.headers, text };
-    });
+    return this.client.send(request, readAnswer);
   }
 
   /** Runs statements and returns their results. Throws CommandError and NoResponseError. */
@@ -325,6 +322,11 @@ function narrowestRoute(texts: readonly string[]): "query" | "execute" | "reques
   return statements.every((statement) => isWrite(statement) || /^pragma .*=/.test(codeOf(statement)))
     ? "execute"
     : "request";
+}
+
+export async function readAnswer(response: HttpClientResponse): Promise<ApiResponse> {
+  const text = new TextDecoder().decode(await readResponse(response, answerBytesMax));
+  return { status: response.status, line: statusLine(response), headers: response.headers, text };
 }
 
 const statusLine = ({ status, statusText }: HttpClientResponse): string => `${status} ${statusText}`.trim();

@@ -431,3 +431,8 @@ test("ATTACH in the shell lasts for one transaction, and the shell explains this
   expect((await run([attach])).error).toMatch(/^Error: ATTACH is not supported in the default database.*\n$/);
   expect((await run([".open acme"])).error).toContain(".use NAME");
 });
+
+test("the shell says why a backup was refused", async () => {
+  const { error } = await run([`.backup ${join(dir, "refused.db")}`], { node: db.database("missing") });
+  expect(error).toMatch(/server responded with: 404.*no such database/);
+});
