@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { type ForwardAttempt, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { Caller, Reply } from "../../service/mod.ts";
+import { type Caller, internalOptions, type Reply } from "../../service/mod.ts";
 import { lostErrors, noSuchDatabase, shortenErrors } from "../../sql/request/mod.ts";
 import {
   answerTooLong,
@@ -77,10 +77,20 @@ export class IdempotentWrites {
         if (await recent.isCommitted(known)) return this.#replyOf(known, work);
         continue;
       }
-      if (!recent.covers(sinceIndex))
-        return isRetry ? forgotten : { type: "outdated", index: this.#host.node.commitIndex };
+      if (!recent.covers(sinceIndex)) return isRetry ? forgotten : this.#outdated(caller);
       return outcomeOf(await this.#start(work, forwardId, caller), forwardId, caller);
     }
+  }
+
+  /** Writes that changed nothing can fill the cache without any commit. No index is recent enough then, until a strong read adds an entry. */
+  async #outdated(caller: Caller): Promise<IdempotentResult> {
+    const host = this.#host;
+    if (!host.recent.covers(host.node.commitIndex)) {
+      const read = { endpoint: "query", format: "text", body: new Uint8Array(0), isBarrier: true } as const;
+      const work = { ...read, requestOptions: internalOptions("strong") };
+      await new Promise((ended) => new StatementTask(host, work, caller, ended).run());
+    }
+    return { type: "outdated", index: host.node.commitIndex };
   }
 
   #start(work: NodeWork, forwardId: ForwardAttempt, caller: Caller): Promise<WriteOutcome> {

@@ -110,7 +110,7 @@ export class HostDouble implements RequestContext {
     return task;
   }
   /** Requests of all events of this type. */
-  requestsOf(type: "write" | "gone"): readonly RequestId[] {
+  requestsOf(type: "read" | "write" | "gone"): readonly RequestId[] {
     return this.events.flatMap((event) => (event.type === type ? [event.request] : []));
   }
 }

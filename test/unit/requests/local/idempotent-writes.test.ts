@@ -196,6 +196,18 @@ describe("unknown outcomes of forwarded writes", () => {
     expect(host.requestsOf("write")).toEqual([]);
   });
 
+  test("after a flood of writes that changed nothing, a first attempt is told an index from which it can run", async () => {
+    host.commit(15);
+    for (let id = 100n; id < 20_000n; id++)
+      host.recent.given(id, { type: "json", body: new Uint8Array(1000), failure: null });
+    const outcome = keyed.run(workWith(), tokenOf({ sinceIndex: logIndex(15) }), new Caller());
+    expect(host.requestsOf("read")).toHaveLength(1);
+    host.commit(16);
+    host.task.read(logIndex(16));
+    expect(await outcome).toEqual({ type: "outdated", index: 16 });
+    expect(host.recent.covers(logIndex(16))).toBe(true);
+  });
+
   test("a rejected retry has an unknown outcome, because an earlier attempt may have run", async () => {
     host.isFull = true;
     expect(await run(retry)).toBe("unknown: too many requests in progress");
