@@ -369,7 +369,9 @@ export class Replication {
   /** Releases snapshots that are not in use any more, since they delay checkpoints. */
   check(): void {
     if (this.snapshots.isIdle) return;
-    this.snapshots.checkLent(this.#host.settings().current.erasure ?? logIndex(0));
+    this.snapshots.checkLent(this.#host.settings().current.erasure ?? logIndex(0), (index) =>
+      this.#host.node.logMetadata.bytesAfter(index),
+    );
     const { role, peers } = this.#host.node.raftStatus;
     this.snapshots.check(role === "leader" && peers.every(({ state }) => state !== "snapshot"));
   }

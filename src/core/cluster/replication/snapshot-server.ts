@@ -242,10 +242,12 @@ export class SnapshotServer implements Snapshots {
   }
 
   /** Takes back the snapshots that are unused, hold back too much of the log, or contain databases that were erased at `erasure`. */
-  checkLent(erasure: LogIndex): void {
+  checkLent(erasure: LogIndex, logBytesAfter: (index: LogIndex) => number): void {
     for (const snapshot of this.#lent) {
       const isUnused = this.#host.nowMs() - snapshot.usedMs >= lentIdleMsMax;
-      if (isUnused || snapshot.index < erasure || this.#isOutgrown(snapshot)) this.#close(snapshot);
+      // `#isOutgrown` excuses what earlier pins have held back, so a chain of overlapping copies could hold back ever more.
+      const isOutgrown = logBytesAfter(snapshot.index) > this.#heldBytesMax;
+      if (isUnused || snapshot.index < erasure || isOutgrown) this.#close(snapshot);
     }
   }
 
@@ -287,11 +289,16 @@ export class SnapshotServer implements Snapshots {
    * and the follower keeps the pages that it has.
    */
   #isOutgrown(snapshot: PinnedSnapshot): boolean {
-    const { index, pageCount, pageSize } = this.#host.history().shape;
+    const { index } = this.#host.history().shape;
     const logBytes = this.#host.logBytes();
     snapshot.logBytesMin = Math.min(snapshot.logBytesMin, logBytes);
     const heldBytes = logBytes - snapshot.logBytesMin;
-    return index > snapshot.index && heldBytes > Math.max(this.#host.logBytesMax, pageCount * pageSize);
+    return index > snapshot.index && heldBytes > this.#heldBytesMax;
+  }
+
+  get #heldBytesMax(): number {
+    const { pageCount, pageSize } = this.#host.history().shape;
+    return Math.max(this.#host.logBytesMax, pageCount * pageSize);
   }
 
   /** Releases everything, so that the last checkpoint can cover the whole log. */

@@ -217,3 +217,14 @@ test("a snapshot at an index in the middle of a transaction is offered to follow
   expect(offer(2)).toBe(false);
   expect(offer(3)).toBe(true);
 });
+
+test("a guest's snapshot gets no allowance for the log that an earlier one has held back", () => {
+  logBytes = 90_000;
+  const lent = server.lend(logIndex(2), term(1));
+  commit(3, 2);
+  server.checkLent(logIndex(0), () => 100_000);
+  expect(lent?.isReleased()).toBe(false);
+  logBytes = 100_001;
+  server.checkLent(logIndex(0), () => logBytes);
+  expect(pins.size).toBe(0);
+});
