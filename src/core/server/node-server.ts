@@ -389,7 +389,7 @@ export class NodeServer {
     const { HubFollower, HubNetwork, readHubAccess } = await import("../cluster/guest/mod.ts");
     const access = readHubAccess(this.#ports.files, hub);
     if (!access.ok) return access;
-    const network = new HubNetwork();
+    const network = new HubNetwork(this.#ports.entropy);
     this.#followHub = (host) =>
       new HubFollower(host, {
         hub,

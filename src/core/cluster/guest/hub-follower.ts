@@ -118,7 +118,7 @@ export class HubFollower {
     while (host.isOpen) {
       const access = this.#access;
       const connection = this.#connect(access);
-      network.route = { connection, awaitCopy: (index) => this.#awaitCopy(index) };
+      network.route = { connection, secret: access.secret, awaitCopy: (index) => this.#awaitCopy(index) };
       const reason = await this.#follow(connection);
       if (!host.isOpen) return;
       connection.close(reason);
