@@ -1,6 +1,7 @@
 import { freeBytes, joinBytes, messageOf } from "../../base/mod.ts";
 import {
   type BodyForm,
+  bodyWindowBytes,
   type CallArguments,
   type CallError,
   type CallFrame,
@@ -112,7 +113,7 @@ class ActiveCall {
   readonly extend: (timeoutMs: number) => void;
   /** Size of the request's body, if it was sent as bytes. */
   bodyBytes = 0;
-  /** The memory of a reply that is sent in chunks. */
+  /** The memory of a reply that is sent in chunks. A stream that comes from another node may have filled its window. */
   replyBytes = 0;
   incoming: IncomingBody | null = null;
   outgoing: OutgoingBody | null = null;
@@ -169,6 +170,10 @@ export class CallServer {
 
   get isBusy(): boolean {
     return this.#calls.size > 0;
+  }
+
+  get callCount(): number {
+    return this.#calls.size;
   }
 
   /** The memory of the bodies of calls and replies in progress. */
@@ -368,7 +373,7 @@ export class CallServer {
       this.#send({ type: "answer", id, body: form, value: writeValue(name, answer.value) }, whole);
       if (whole !== undefined && answer.isOwned === true) freeBytes(whole);
       if (body !== null && whole === undefined) {
-        entry.replyBytes = body instanceof Uint8Array ? body.length : chunkBytesMax;
+        entry.replyBytes = body instanceof Uint8Array ? body.length : chunkBytesMax + bodyWindowBytes;
         this.#replyBytes += entry.replyBytes;
         entry.outgoing = new OutgoingBody(
           body,

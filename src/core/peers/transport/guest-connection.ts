@@ -1,6 +1,13 @@
 import { type NodeId, outboundAddress, present } from "../../base/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
-import { type CallName, chunkBytesMax, encodeAdmission, type GuestHello, type GuestRefusal } from "../wire/mod.ts";
+import {
+  type CallName,
+  chunkBytesMax,
+  decodeCallFrame,
+  encodeAdmission,
+  type GuestHello,
+  type GuestRefusal,
+} from "../wire/mod.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
 import type { IncomingCall, OutgoingReply } from "./call-types.ts";
 import { acceptGuestHandshake } from "./guest-handshake.ts";
@@ -8,13 +15,17 @@ import { Congestion } from "./liveness.ts";
 import { noTraffic } from "./network-counters.ts";
 import { type ConnectionEvents, type ConnectionPorts, type Ending, PeerConnection } from "./peer-connection.ts";
 
-/** A chunk of a body or a batch of calls, with its header. */
+/** A chunk of a body with its header. */
 const frameBytesMax = 2 * chunkBytesMax;
-/** An estimate of the memory that a call in progress takes without its body. */
+/** An estimate of the memory that a call in progress takes without its header and body. */
 const callBytes = 4096;
 /** A guest may send about 4,000 frames and calls, or 32 MB, a second. Beyond that, the hub stops reading for a while. */
-const costMs = { frame: 0.25, byte: 1 / 32_000 } as const;
+const costMs = { frame: 0.25, byte: 1 / 32_000, reservedByte: 1 / 256_000 } as const;
 const burstMs = 100;
+/** Only a guest that announces large bodies and cancels them can get this far ahead. */
+const owedMsMax = 2_000;
+/** Input is parsed in pieces, because one message of the socket may hold thousands of frames. */
+const pieceBytes = 16 * 1024;
 /** A refused guest closes the connection itself, once it has read the reason. */
 const refusalMsMax = 5_000;
 
@@ -28,6 +39,13 @@ export interface GuestEvents {
   ended(ending: Ending): void;
 }
 
+/** Estimates the memory of a decoded header's strings and bytes. */
+function memoryOf(value: unknown): number {
+  if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + memoryOf(item), 0);
+  if (typeof value === "string") return 2 * value.length;
+  return value instanceof Uint8Array ? value.length : 0;
+}
+
 /** The hub's end of a guest's connection. It shares no state with the connections between members, and carries only calls. */
 export class GuestConnection implements PeerSocketEvents {
   readonly #ports: GuestPorts;
@@ -38,6 +56,11 @@ export class GuestConnection implements PeerSocketEvents {
   #server: CallServer | null = null;
   /** The memory of the calls whose handlers still run, which they do even after a cancellation. */
   #runningBytes = 0;
+  /** A call keeps its header, so each is counted with the largest one so far. */
+  #callBytes = callBytes;
+  /** Input that waits for the end of a pause. */
+  readonly #unparsed: Uint8Array<ArrayBuffer>[] = [];
+  #unparsedBytes = 0;
   /** The time until which the guest has used up its share of the hub's attention. */
   #spentUntilMs = 0;
   #cancelPause: (() => void) | null = null;
@@ -52,7 +75,7 @@ export class GuestConnection implements PeerSocketEvents {
     });
     const connectionEvents: ConnectionEvents = {
       connected: () => events.greeted(present(hello, "the hello has opened the connection")),
-      frame: (head, tail) => (this.#server === null ? "a frame before the welcome" : this.#server.frame(head, tail)),
+      frame: (head, tail) => this.#frame(head, tail),
       beforeFlush: () => {
         this.#server?.leaving();
         return false;
@@ -62,6 +85,7 @@ export class GuestConnection implements PeerSocketEvents {
       isBusy: () => false,
       ended: (ending) => {
         this.#cancelPause?.();
+        this.#unparsed.length = 0;
         this.#server?.end(ending.reason);
         events.ended(ending);
       },
@@ -86,8 +110,9 @@ export class GuestConnection implements PeerSocketEvents {
   /** The memory that this guest's requests and unsent replies take. */
   get heldBytes(): number {
     if (this.isOver) return this.#runningBytes;
-    const callsBytes = Math.max(this.#runningBytes, this.#server?.heldBytes ?? 0);
-    return callsBytes + this.#connection.arrivingBytes + this.#connection.unsentBytes;
+    const { heldBytes = 0, callCount = 0 } = this.#server ?? {};
+    const callsBytes = Math.max(this.#runningBytes, heldBytes + callCount * this.#callBytes);
+    return callsBytes + this.#unparsedBytes + this.#connection.arrivingBytes + this.#connection.unsentBytes;
   }
 
   /** Begins to serve calls, which come from a node with this name whatever the guest says. */
@@ -109,12 +134,10 @@ export class GuestConnection implements PeerSocketEvents {
   }
 
   received(bytes: Uint8Array<ArrayBuffer>): void {
-    const { length } = bytes;
-    const framesBefore = this.#counters.framesReceived;
-    this.#connection.received(bytes);
-    const frames = Math.max(1, this.#counters.framesReceived - framesBefore);
-    this.#charge(frames * costMs.frame + length * costMs.byte);
-    this.#events.buffered();
+    if (this.isOver) return;
+    this.#unparsed.push(bytes);
+    this.#unparsedBytes += bytes.length;
+    this.#parse();
   }
 
   drained(): void {
@@ -126,8 +149,40 @@ export class GuestConnection implements PeerSocketEvents {
     this.#connection.closed(reason);
   }
 
+  #parse(): void {
+    while (this.#cancelPause === null) {
+      const bytes = this.#unparsed.shift();
+      if (bytes === undefined) break;
+      const length = Math.min(bytes.length, pieceBytes);
+      if (length < bytes.length) this.#unparsed.unshift(bytes.subarray(length));
+      this.#unparsedBytes -= length;
+      const framesBefore = this.#counters.framesReceived;
+      // A copy, because the bytes in a call's header are views, which would keep the whole message alive.
+      this.#connection.received(new Uint8Array(bytes.subarray(0, length)));
+      const frames = this.#counters.framesReceived - framesBefore;
+      this.#charge(Math.max(costMs.frame, frames * costMs.frame + length * costMs.byte));
+    }
+    this.#events.buffered();
+  }
+
+  /** Returns a protocol error, or null. */
+  #frame(head: unknown, tail: Uint8Array<ArrayBuffer>): string | null {
+    const server = this.#server;
+    if (server === null) return "a frame before the welcome";
+    const decoded = decodeCallFrame(head);
+    // Guests send no groups. One frame would start thousands of calls, whose bodies share a buffer that the writer may take over.
+    if (decoded.ok && decoded.value.type === "calls") return "a group of calls";
+    if (this.#spentUntilMs - this.#ports.clock.monotonicMs() > owedMsMax) return "too many large calls";
+    this.#callBytes = Math.max(this.#callBytes, callBytes + memoryOf(head));
+    const { heldBytes } = server;
+    const fault = server.frame(head, tail);
+    this.#charge(Math.max(0, server.heldBytes - heldBytes) * costMs.reservedByte);
+    this.#events.buffered();
+    return fault;
+  }
+
   async #called<N extends CallName>(handler: CallHandler, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
-    const bytes = callBytes + (call.body instanceof Uint8Array ? call.body.length : 0);
+    const bytes = this.#callBytes + (call.body instanceof Uint8Array ? call.body.length : 0);
     this.#charge(costMs.frame);
     this.#runningBytes += bytes;
     try {
@@ -148,7 +203,8 @@ export class GuestConnection implements PeerSocketEvents {
     this.#cancelPause = timers.after(owedMs, () => {
       this.#cancelPause = null;
       this.#charge(0);
-      if (this.#cancelPause === null) this.#socket.pause(false);
+      this.#parse();
+      if (this.#cancelPause === null && !this.isOver) this.#socket.pause(false);
     });
   }
 }
