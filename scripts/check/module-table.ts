@@ -405,7 +405,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "server/guests": {
-    modules: ["base", "base/streams", "ports", "auth", "sql/results", "peers/wire", "peers/transport"],
+    modules: ["base", "base/streams", "ports", "auth", "sql/request", "sql/results", "peers/wire", "peers/transport"],
     types: [
       "config",
       "consensus/raft",

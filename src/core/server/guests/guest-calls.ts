@@ -1,22 +1,34 @@
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { CommonAbility } from "../../cluster/membership/mod.ts";
 import { type IncomingCall, isForMembers, membershipProof, type OutgoingReply } from "../../peers/transport/mod.ts";
-import type { CallArguments, CallName, StatementsCallName } from "../../peers/wire/mod.ts";
+import type { CallName, StatementsCallName } from "../../peers/wire/mod.ts";
+import { summaryOf } from "../../sql/request/mod.ts";
 import type { PeerService } from "../handlers/mod.ts";
 import type { Guest } from "./guest.ts";
 import { type GuestFeed, notNow } from "./guest-feed.ts";
 import { checkStatements, onlyAtHub } from "./guest-statements.ts";
+import { LeaderShare } from "./leader-share.ts";
 
 /** How many calls a guest may have in progress. Each kind has its own limit, so that a device's clients can't hold up its copy. */
 const callsMax = { follow: 1, bulk: 32, other: 1024 } as const;
 type CallKind = keyof typeof callsMax;
 const kinds: { readonly [N in CallName]?: CallKind } = { follow: "follow", "snapshot-ask": "bulk", rows: "bulk" };
 
+/** Calls that may wait for the write lock or for a lease have shares of their own, so that they can't keep out the call that ends their wait. */
+type LeaderShares = Readonly<Record<"writes" | "leaseWaits" | "others", LeaderShare>>;
+
+export const leaderShares = (): LeaderShares => ({
+  writes: new LeaderShare(),
+  leaseWaits: new LeaderShare(),
+  others: new LeaderShare(),
+});
+
 export interface CallContext {
   readonly host: NodeHost;
   readonly peers: Pick<PeerService, "called">;
   readonly abilities: Pick<CommonAbility, "ofVoters">;
   readonly feed: GuestFeed;
+  readonly shares: LeaderShares;
   /** Resolves to whether this node now has every earlier commit. */
   catchUp(): Promise<boolean>;
 }
@@ -44,7 +56,7 @@ const handlers: { readonly [N in CallName]?: Handler<N> } = {
   "node-meta": atLeader,
   "keep-capturing": atLeader,
   identity: atLeader,
-  lease: atLeader,
+  lease: (context, guest, call) => atLeader(context, guest, call, call.args.step === "await" ? "leaseWaits" : "others"),
   statements,
   pipeline: statements,
   databases: statements,
@@ -95,27 +107,49 @@ async function statements(
   call: IncomingCall<StatementsCallName>,
 ): Promise<OutgoingReply<"statements">> {
   const { host } = context;
-  const args = checkStatements(call.args, guest.secret);
+  const body = call.body instanceof Uint8Array ? call.body : new Uint8Array(0);
+  const args = checkStatements(call.args, body, guest.token);
   if (!args.ok) return refusal(args.error);
-  const runsHere = host.cluster.role === "leader";
-  const reply = await atLeader(context, guest, call, args.value);
-  if (reply.type !== "answered" || reply.value.type !== "json" || call.args.endpoint === "query") return reply;
-  if (!runsHere) await context.catchUp();
+  const { endpoint, format } = args.value;
+  const mayWait = endpoint !== "query" && format !== null && summaryOf(format, body).baton === null;
+  const ledTerm = host.cluster.role === "leader" ? host.cluster.term : null;
+  const checked = { ...call, args: args.value, signal: call.signal };
+  const reply = await atLeader(context, guest, checked, mayWait ? "writes" : "others");
+  if (reply.type !== "answered" || reply.value.type !== "json" || endpoint === "query") return reply;
+  if (ledTerm !== host.cluster.term) await context.catchUp();
   guest.progress.awaitedIndex = host.node.commitIndex;
   context.feed.wake();
   return { ...reply, value: { ...reply.value, index: host.node.commitIndex } };
 }
 
-/** Makes one attempt at the leader, which checks the token itself. Retrying is up to the guest. */
 async function atLeader<N extends CallName>(
+  context: CallContext,
+  guest: Guest,
+  call: IncomingCall<N>,
+  share: keyof LeaderShares = "others",
+): Promise<OutgoingReply<N>> {
+  const bodyBytes = call.body instanceof Uint8Array ? call.body.length : 0;
+  const free = await context.shares[share].take(guest.token, bodyBytes, call.signal);
+  if (free === null) return notNow;
+  try {
+    const reply = await callLeader(context, guest, call);
+    // A cancelled call may still be in the send buffer, which it has left once a later one is answered.
+    if (reply.type === "unanswered") await context.catchUp();
+    return reply;
+  } finally {
+    free();
+  }
+}
+
+/** Makes one attempt at the leader, which checks the token itself. Retrying is up to the guest. */
+async function callLeader<N extends CallName>(
   { host, peers }: CallContext,
   guest: Guest,
   call: IncomingCall<N>,
-  args: CallArguments[N] = call.args,
 ): Promise<OutgoingReply<N>> {
-  const { name, body, deadlineMs, signal } = call;
+  const { name, args, body, deadlineMs, signal } = call;
   const authorization = isForMembers(name) ? membershipProof(host.clusterId ?? "") : `Bearer ${guest.secret}`;
-  if (host.cluster.role === "leader") return peers.called(name, { ...call, args, authorization, signal });
+  if (host.cluster.role === "leader") return peers.called(name, { ...call, authorization, signal });
   const leader = host.cluster.leaderMember;
   if (leader === null) return { type: "failed", error: { type: "not-leader", leader } };
   const options = { timeoutMs: deadlineMs - host.nowMs(), body, authorization, signal };

@@ -1,27 +1,81 @@
+/**
+ * The leader trusts a member's HTTP layer to have checked what it forwards. A guest's HTTP layer may be in a thief's hands, so its statements
+ * are rebuilt here into a request that a client with the same token could have caused. The leader checks permissions and table rules itself.
+ */
 import { hashOfSecret } from "../../auth/mod.ts";
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { decodeContinuation, done, failed, type Outcome, tokenOf } from "../../base/mod.ts";
 import type { CallArguments } from "../../peers/wire/mod.ts";
-import { liftedTimeoutMs } from "../../sql/results/mod.ts";
+import { splitBatch } from "../../sql/request/mod.ts";
+import {
+  choiceOf,
+  type IdempotencyKey,
+  idempotencyKeyOf,
+  isAutomatic,
+  liftedTimeoutMs,
+  type StatementOptions,
+} from "../../sql/results/mod.ts";
 
 type Statements = CallArguments["statements"];
 
 export const onlyAtHub = "a guest can't do this: send the request to the hub";
+/** The longest delay of a timer, which is 24 days. */
+const timeoutMsMax = 2 ** 31 - 1;
+/** A write may take only four bytes in a batch, but takes hundreds in the writer. */
+const batchWritesMax = 65_536;
 
-/** The leader trusts a member to have checked what it forwards. This does the same for what a guest sends. */
-export function checkStatements(args: Statements, secret: string): Outcome<Statements> {
-  const { endpoint, requestOptions, write } = args;
-  if (endpoint === "catalog" || endpoint === "load") return failed(onlyAtHub);
-  const { options } = requestOptions;
-  // Like `lift_timeout` from a client that is no administrator, a lifted limit has no effect.
-  const dbTimeoutMs = options.dbTimeoutMs >= liftedTimeoutMs ? 0 : Math.max(0, options.dbTimeoutMs);
-  return done({
-    ...args,
-    requestOptions: { ...requestOptions, options: { ...options, dbTimeoutMs } },
-    write: write && { ...write, id: forwardIdOf(write.id, secret) },
-    isExtensible: false,
-  });
+const bounded = (timeoutMs: number): number => Math.min(Math.max(0, timeoutMs), timeoutMsMax);
+
+/** `token` is the name of the guest's token. */
+export function checkStatements(args: Statements, body: Uint8Array<ArrayBuffer>, token: string): Outcome<Statements> {
+  const fault = faultOf(args, body);
+  if (fault !== null) return failed(fault);
+  const { endpoint, format, write } = args;
+  const requestOptions = {
+    ...args.requestOptions,
+    timeoutMs: bounded(args.requestOptions.timeoutMs),
+    options: optionsOf(args.requestOptions.options, token),
+    // A leader ignores these two, except for the values that encode other options on the wire.
+    freshnessMs: 0,
+    linearizableTimeoutMs: 0,
+  };
+  return done({ endpoint, format, requestOptions, write: write && { ...write, id: forwardIdOf(write.id) } });
 }
 
-/** A guest sees other nodes' forward IDs in the log. If it could use the next one, that node's write would be taken for a retry, and lost. */
-const forwardIdOf = (id: bigint, secret: string): bigint =>
-  BigInt(`0x${hashOfSecret(`${secret} ${id}`).slice(0, 16)}`) || 1n;
+function faultOf(
+  { endpoint, format, requestOptions, write }: Statements,
+  body: Uint8Array<ArrayBuffer>,
+): string | null {
+  if (endpoint === "catalog" || endpoint === "load") return onlyAtHub;
+  const hasKey = requestOptions.options.idempotencyKey !== undefined;
+  // The writer would log a receipt that `AutomaticKeys` has not judged.
+  if (hasKey && write !== null) return "expected an idempotency key or a forward ID, found both";
+  if (write !== null && (endpoint === "query" || format === "transaction"))
+    return "only a write outside of a transaction can have a forward ID";
+  if (format === "transaction" && tokenOf(decodeContinuation(body)?.baton ?? "") === null)
+    return "expected the baton of a transaction";
+  if (format === "batch" && (endpoint !== "execute" || splitBatch(body, batchWritesMax) === null))
+    return `expected a batch of at most ${batchWritesMax} queued writes`;
+  return null;
+}
+
+function optionsOf(options: StatementOptions, token: string): StatementOptions {
+  const { identity: _, idempotencyKey, dbTimeoutMs, ...others } = options;
+  return {
+    ...others,
+    ...choiceOf(options),
+    // Like `lift_timeout` from a client that is no administrator, a lifted limit has no effect.
+    dbTimeoutMs: dbTimeoutMs >= liftedTimeoutMs ? 0 : bounded(dbTimeoutMs),
+    ...(idempotencyKey && { idempotencyKey: keyOf(idempotencyKey, token) }),
+  };
+}
+
+/** Makes a key belong to the token, whichever user the guest names. As over HTTP, automatic keys belong to nobody. */
+function keyOf(sent: IdempotencyKey, token: string): IdempotencyKey {
+  return isAutomatic(sent) ? sent : { ...sent, ...idempotencyKeyOf(token, sent.key.replace(/^0:/, ""), sent.seq) };
+}
+
+/**
+ * A guest sees other nodes' forward IDs in the log. If it could use the next one, that node's write would be taken for a retry, and lost.
+ * The hash leaves the token out, because that may be replaced between two attempts.
+ */
+const forwardIdOf = (id: bigint): bigint => BigInt(`0x${hashOfSecret(`${id}`).slice(0, 16)}`) || 1n;

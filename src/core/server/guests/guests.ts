@@ -9,7 +9,7 @@ import type { GuestCounts, GuestRow, LocalGuests } from "../../service/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
 import { decideAdmission, isTokenSecret, judgeToken, notCurrent } from "./admission.ts";
 import { type Guest, GuestProgress } from "./guest.ts";
-import { type CallContext, GuestCalls } from "./guest-calls.ts";
+import { type CallContext, GuestCalls, leaderShares } from "./guest-calls.ts";
 import { GuestFeed, notNow } from "./guest-feed.ts";
 import { GuestLog } from "./guest-log.ts";
 import { GuestMemory } from "./guest-memory.ts";
@@ -158,7 +158,7 @@ export class Guests implements LocalGuests {
     const catchUp = async (): Promise<boolean> => (await tokens?.catchUp()) === true;
     const guests = (): number => this.#admitted.size;
     const feed = new GuestFeed({ host, memory: this.#memory, guests, catchUp }, this.#options.ports);
-    return { host, peers, abilities, feed, catchUp };
+    return { host, peers, abilities, feed, catchUp, shares: leaderShares() };
   }
 
   /** The token may have been withdrawn while `follow` waited, and then the guest must not get the news. */

@@ -33,14 +33,17 @@ export function joinBatch(bodies: readonly Uint8Array[]): Uint8Array<ArrayBuffer
   return batch;
 }
 
-/** Returns views of the bodies, or null if `batch` is malformed. */
-export function splitBatch(batch: Uint8Array): readonly Uint8Array[] | null {
+/** Returns views of the bodies, or null if `batch` is malformed or has too many. */
+export function splitBatch(
+  batch: Uint8Array,
+  bodiesMax: number = Number.POSITIVE_INFINITY,
+): readonly Uint8Array[] | null {
   const view = new DataView(batch.buffer, batch.byteOffset, batch.byteLength);
   const bodies: Uint8Array[] = [];
   let at = 0;
   while (at < batch.length) {
     const start = at + lengthBytes;
-    if (start > batch.length) return null;
+    if (start > batch.length || bodies.length === bodiesMax) return null;
     at = start + view.getUint32(at, true);
     if (at > batch.length) return null;
     bodies.push(batch.subarray(start, at));

@@ -1,0 +1,65 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { logIndex } from "../../../../src/core/base/mod.ts";
+import { type CallArguments, readArguments, writeArguments } from "../../../../src/core/peers/wire/mod.ts";
+import { checkStatements, onlyAtHub } from "../../../../src/core/server/guests/guest-statements.ts";
+import { internalOptions } from "../../../../src/core/service/mod.ts";
+import { withKey } from "../../../../src/core/sql/results/mod.ts";
+import { falseCalls } from "../../../support/false-calls.ts";
+import { Rng } from "../../../support/rng.ts";
+
+type Statements = CallArguments["statements"];
+const plain: Statements = { endpoint: "execute", format: "json", requestOptions: internalOptions("weak"), write: null };
+const write = { id: 7n, sinceIndex: logIndex(1), term: 1, isRetry: false };
+const keyed = (key: string, seq: number | null) => ({ requestOptions: withKey(plain.requestOptions, { key, seq }) });
+const check = (args: Partial<Statements>, body = "", token = "till") =>
+  checkStatements({ ...plain, ...args }, new TextEncoder().encode(body), token);
+
+test.each<[string, Partial<Statements>, string, string]>([
+  ["a load", { endpoint: "load" }, "", onlyAtHub],
+  ["a catalog command", { endpoint: "catalog", format: null }, "", onlyAtHub],
+  ["a key beside a forward ID", { ...keyed("0:a", 1), write }, "", "found both"],
+  ["a query with a forward ID", { endpoint: "query", write }, "", "only a write"],
+  ["a malformed baton", { format: "transaction" }, "x text\nSELECT 1", "baton"],
+  ["a batch of queries", { endpoint: "query", format: "batch" }, "", "batch"],
+  ["a truncated batch", { format: "batch" }, "\0", "batch"],
+  ["a batch of countless empty writes", { format: "batch" }, "\0".repeat(300_000), "at most 65536"],
+])("a guest can't send %s", (_, args, body, error) => {
+  expect(check(args, body)).toEqual({ ok: false, error: expect.stringContaining(error) });
+});
+
+test("a guest can continue a transaction", () => {
+  expect(check({ format: "transaction" }, `1.${"a".repeat(32)}.1.5 text\nSELECT 1`).ok).toBe(true);
+});
+
+test.each([
+  ["0:order", null, "4:tillorder"],
+  ["0:counter", 3, "4:tillcounter"],
+  ["5:adminorder", null, "4:till5:adminorder"],
+  ["0:quolite-at-12", 3, "0:quolite-at-12"],
+])("the key %s with the number %s becomes %s", (sent, seq, key) => {
+  expect(check(keyed(sent, seq))).toMatchObject({
+    value: { requestOptions: { options: { idempotencyKey: { key, seq } } } },
+  });
+});
+
+test("a guest doesn't choose its forward ID, which stays the same under a new token", () => {
+  expect(check({ write })).not.toMatchObject({ value: { write } });
+  expect(check({ write })).toEqual(check({ write }, "", "renewed"));
+});
+
+test("the leader gets bounded timeouts and no hidden option through a follower", () => {
+  const relay = (seed: number): void => {
+    const calls = falseCalls(new Rng(seed, "statements"), { term: 2, index: 9, baton: "" });
+    for (const name of ["statements", "pipeline", "databases", "once", "import"] as const) {
+      const call = calls.find((one) => one.name === name);
+      const read = readArguments(name, call?.args);
+      const checked = read.ok ? checkStatements(read.value, new Uint8Array(call?.body ?? []), "till") : read;
+      if (!checked.ok) continue;
+      expect(readArguments(name, writeArguments(name, checked.value))).toEqual(checked);
+      const { timeoutMs, options } = checked.value.requestOptions;
+      expect([timeoutMs, options.dbTimeoutMs].every((ms) => ms >= 0 && ms < 2 ** 31)).toBe(true);
+    }
+  };
+  fc.assert(fc.property(fc.nat(), relay), { numRuns: 200 });
+});
