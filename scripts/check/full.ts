@@ -126,6 +126,7 @@ const lastSteps: readonly Step[] = [
   ),
   ...smokeTests,
   script("smoke on arm64", "check/smoke-arm64"),
+  script("fresh seeds with guests", "stress/sim", "--guests", "--jobs=2", "--minutes=1", `--from=${seed}`),
   script("fresh seeds on slow links", "stress/sim", "--slow-links", "--jobs=2", "--minutes=1", `--from=${seed}`),
   script("fresh seeds beside plain SQLite", "stress/sim", "--sql", "--jobs=2", "--minutes=5", `--from=${seed}`),
   script("fresh seeds", "stress/sim", "--jobs=2", "--minutes=3", `--from=${seed}`),

@@ -8,6 +8,7 @@
  *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
  *   --sql                  compares generated SQL with plain SQLite instead. With --seed, it shrinks a failure to a short script
  *   --slow-links           runs clusters on slow links with NATs and absent members, instead of the usual workloads and faults
+ *   --guests               runs hubs with honest, slow and lying guests instead
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
  *   --interactive          gives every seed the workloads for optimistic transactions
@@ -52,6 +53,7 @@ const { values, positionals } = parseArgs({
     voters: { type: "string" },
     replicas: { type: "string" },
     sql: { type: "boolean", default: false },
+    guests: { type: "boolean", default: false },
     "slow-links": { type: "boolean", default: false },
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
@@ -81,6 +83,7 @@ const overrides = {
   replicas: numberOrNull(values.replicas),
   ...(values.sql && { comparison: { shrinks: values.seed !== undefined } }),
   hasSlowLinks: values["slow-links"],
+  hasGuests: values.guests,
   replacesOften: values["replace-often"],
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
@@ -148,7 +151,8 @@ async function runRange(): Promise<boolean> {
       .join("\n"),
   );
   const missed = sometimes.filter((name) => coverage.count(name) === 0);
-  if (missed.length > 0 && !overrides.hasSlowLinks && !values.sql) console.log(`never reached: ${missed.join(", ")}`);
+  if (missed.length > 0 && !overrides.hasSlowLinks && !values.guests && !values.sql)
+    console.log(`never reached: ${missed.join(", ")}`);
   console.log(
     `${seeds} seeds, ${operations} operations, ${entries} entries, ${simulated.toFixed(0)} simulated seconds in ${seconds.toFixed(0)} s ` +
       `(${(cpuMs / 1000).toFixed(0)} s of one core: ${(simulatedMs / cpuMs).toFixed(0)} times real time), ${failed.length} failed`,

@@ -15,6 +15,7 @@ import { Disasters } from "./disasters.ts";
 import { EdgeRun } from "./edge/edge-run.ts";
 import type { Faults } from "./faults.ts";
 import { fillLeader } from "./full-leader.ts";
+import { GuestRun } from "./guests/guest-run.ts";
 import type { Coverage } from "./harness/coverage.ts";
 import { watchNodes } from "./harness/node-watch.ts";
 import { watchServers } from "./harness/server-watch.ts";
@@ -106,6 +107,7 @@ export async function runSeed(
   overrides: Overrides = { voters: null, replicas: null },
 ): Promise<SeedReport> {
   const sim = new Simulation(seed, trace);
+  if (overrides.hasGuests === true) return reportOf(sim, new GuestRun(sim, inspector));
   const run =
     overrides.hasSlowLinks === true
       ? new EdgeRun(sim, inspector)

@@ -139,14 +139,21 @@ test.each(mutants.filter(({ name }) => sought.includes(name)))(
   },
 );
 
-test("simulated voters and an outbound-only replica on slow links transfer everything once, in bounded space", async () => {
+test.each([
+  [
+    "voters and an outbound-only replica on slow links transfer everything once, in bounded space",
+    "--slow-links",
+    { hasSlowLinks: true },
+  ],
+  ["guests follow their hub through faults, and liars do it no harm", "--guests", { hasGuests: true }],
+])("simulated %s", async (_, flag, kind) => {
   const violations: SeedResult["violation"][] = [];
-  const overrides = { ...quietly.overrides, hasSlowLinks: true };
+  const overrides = { ...quietly.overrides, ...kind };
   await runInProcess(program, { ...quietly, first: 4, count: 2, stride: 1, overrides }, ({ violation }) => {
     violations.push(violation);
     return "go on";
   });
-  expect(violations, "npm run sim -- --slow-links --from 4 --seeds 2").toEqual([null, null]);
+  expect(violations, `npm run sim -- ${flag} --from 4 --seeds 2`).toEqual([null, null]);
 });
 
 test("generated SQL gets the answers of plain SQLite, and reaches the rare paths", { timeout: 1_800_000 }, async () => {

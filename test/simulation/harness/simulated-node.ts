@@ -123,6 +123,13 @@ export class SimulatedNode {
     this.#disk.sectorBytes = this.#options.sectorBytes;
   }
 
+  /** Replaces the disk by an earlier clone of it. */
+  restore(image: FaultyFiles): void {
+    this.#sim.line(this.name, "gets an older image of its disk");
+    this.#disk = image;
+    this.#disk.sectorBytes = this.#options.sectorBytes;
+  }
+
   get process(): SimulatedProcess | null {
     return this.#process;
   }

@@ -6,6 +6,7 @@ import { differenceMutants } from "./difference-mutants.ts";
 import { disasterMutants } from "./disaster-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { edgeMutants } from "./edge-mutants.ts";
+import { guestMutants } from "./guest-mutants.ts";
 import { keyMutants } from "./key-mutants.ts";
 import { leaseMutants } from "./lease-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...storageMutants,
   ...raftMutants,
   ...edgeMutants,
+  ...guestMutants,
   ...logMutants,
   ...differenceMutants,
   ...shippingMutants,

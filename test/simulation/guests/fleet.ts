@@ -1,0 +1,148 @@
+import { present } from "../../../src/core/base/mod.ts";
+import type { ClusterNode } from "../../../src/core/consensus/node/mod.ts";
+import { adminToken, clusterKey } from "../../support/cluster-key.ts";
+import type { Rng } from "../../support/rng.ts";
+import { check } from "../edge/edge-checks.ts";
+import { edgeNode } from "../edge/edge-options.ts";
+import { watchNodes } from "../harness/node-watch.ts";
+import type { HttpReply, HttpRequest } from "../harness/simulated-http.ts";
+import { lan, SimulatedNetwork } from "../harness/simulated-network.ts";
+import { SimulatedNode } from "../harness/simulated-node.ts";
+import { SimulatedStore } from "../harness/simulated-store.ts";
+import { type Simulation, Violation } from "../harness/simulation.ts";
+import { SlowLine } from "../harness/slow-line.ts";
+import { textOf } from "../sql/cluster.ts";
+
+const waitMsMax = 300_000;
+export const transactionIdleMs = 3_000;
+export const tokenFile = "hub.token";
+/** With so little memory, a node's guests share the smallest budget. */
+const hubFlags = ["-cluster-key=cluster.key", `-memory-max=${200 << 20}`, `-tx-idle-max=${transactionIdleMs}ms`];
+
+export type Nodes = readonly [SimulatedNode, ...SimulatedNode[]];
+type Extras = Partial<Pick<HttpRequest, "method" | "headers">>;
+
+export const isSuccess = (reply: HttpReply): boolean =>
+  reply.type === "answer" && reply.status < 300 && !textOf(reply).includes('"error"');
+
+/** One or three voters, and two honest guests, of which one is behind a slow link. */
+export class Fleet {
+  readonly sim: Simulation;
+  readonly network: SimulatedNetwork;
+  readonly hubs: Nodes;
+  readonly guests: Nodes;
+  requests = 0;
+  readonly #machines = new Map<string, ClusterNode>();
+
+  constructor(sim: Simulation, rng: Rng) {
+    this.sim = sim;
+    this.network = new SimulatedNetwork(sim, { ...lan, bufferBytes: 256 << 10, splitChance: 0.05 });
+    const flags = [...hubFlags, `-http-threads=${rng.pick([0, 0, 2])}`];
+    const joiners = rng.chance(0.8) ? ["n2", "n3"] : [];
+    this.hubs = [this.#add("n1", flags), ...joiners.map((name) => this.#add(name, [...flags, "-join=n1:4002"]))];
+    for (const hub of this.hubs) hub.disk.put("cluster.key", Buffer.from(clusterKey));
+    const guest = (name: string): SimulatedNode =>
+      this.#add(name, [
+        `-hub=wss://${rng.pick(this.hubs).name}:4001`,
+        `-hub-token=${tokenFile}`,
+        "-http-addr=localhost:4001",
+      ]);
+    this.guests = [guest("near"), guest("far")];
+    const line = {
+      bytesPerMs: rng.pick([32, 250]),
+      latencyMs: rng.pick([20, 300]),
+      bufferBytes: 65_536,
+      pieceBytes: 16_384,
+    };
+    this.network.sites.set("far", { up: new SlowLine(line), down: new SlowLine(line), natIdleMs: 120_000 });
+    watchNodes((node) => {
+      this.#machines.set(present(sim.running, "a node's machine runs in a thread").name, node);
+    });
+  }
+
+  machineOf({ name }: SimulatedNode): ClusterNode {
+    return present(this.#machines.get(`${name}/main`), "the node has started");
+  }
+
+  get leader(): SimulatedNode {
+    return this.hubs.find((hub) => hub.isUp && this.machineOf(hub).raftStatus.role === "leader") ?? this.hubs[0];
+  }
+
+  get term(): number {
+    return Math.max(...this.hubs.map((hub) => this.machineOf(hub).raftStatus.hardState.term));
+  }
+
+  /** Content other than bytes is sent as JSON. Null sends no body. */
+  send(node: SimulatedNode, target: string, content: object | null, extras: Extras = {}): Promise<HttpReply> {
+    this.requests++;
+    const body = new Uint8Array(content instanceof Uint8Array ? content : Buffer.from(JSON.stringify(content)));
+    const headers = { ...(this.hubs.includes(node) && { authorization: `Bearer ${adminToken}` }), ...extras.headers };
+    const usual = content === null ? ({ method: "GET" } as const) : ({ method: "POST", body } as const);
+    return node.request({ ...usual, ...extras, target, headers, waitMsMax });
+  }
+
+  /** Like `send`, for a request that must succeed. */
+  async fetch(...request: Parameters<Fleet["send"]>): Promise<string> {
+    const reply = await this.send(...request);
+    const [{ name }, target] = request;
+    check(isSuccess(reply), "a healthy hub serves every request", `${name}${target}: ${textOf(reply).slice(0, 300)}`);
+    return textOf(reply);
+  }
+
+  /** Returns the first value of a query's result. */
+  async value(node: SimulatedNode, sql: string, level = "none"): Promise<unknown> {
+    return JSON.parse(await this.fetch(node, `/db/query?level=${level}`, [sql])).results[0].values[0][0];
+  }
+
+  async createToken(name: string, terms: object = {}): Promise<string> {
+    const perms = ["replicate", "query", "execute"];
+    return JSON.parse(await this.fetch(this.leader, `/tokens/${name}`, { perms, ...terms })).secret;
+  }
+
+  async until(property: string, holds: () => Promise<boolean>): Promise<void> {
+    const endMs = this.sim.nowMs + waitMsMax;
+    while (!(await holds())) {
+      check(this.sim.nowMs < endMs, property, `not after ${waitMsMax} ms`);
+      await this.sim.sleep(500);
+    }
+  }
+
+  async reachLeader(nodes: readonly SimulatedNode[]): Promise<void> {
+    for (const node of nodes)
+      await this.until(`${node.name} reaches a leader`, async () =>
+        isSuccess(await this.send(node, "/db/query?level=linearizable", ["SELECT 1"])),
+      );
+  }
+
+  /** Runs each step again and again until `work` is done. */
+  async during(work: () => Promise<void>, steps: readonly (() => Promise<void>)[]): Promise<void> {
+    let isOver = false;
+    const loops = steps.map(async (step) => {
+      while (!isOver) await step();
+    });
+    await Promise.race([work(), ...loops]);
+    isOver = true;
+    await Promise.all(loops);
+  }
+
+  close(): void {
+    watchNodes(null);
+    for (const node of [...this.hubs, ...this.guests]) if (node.isUp) node.kill();
+  }
+
+  #add(name: string, flags: readonly string[]): SimulatedNode {
+    const { sim } = this;
+    const ignore = (): void => undefined;
+    const store = new SimulatedStore(sim, { delayMs: 0, refusedChance: 0, lostChance: 0 });
+    const node = new SimulatedNode(sim, this.network, store, edgeNode(name), {
+      ...{ stopped: ignore, changing: ignore, faulted: ignore, ended: ignore },
+      ...{ written: ignore, synced: ignore, engineOutput: ignore },
+      exited: (_code, words) => sim.fail(new Violation("no node stops", `${name}: ${words}`)),
+      logged: (line) => {
+        if (/call \S+ of node \S+ failed/.test(line)) sim.fail(new Violation("no call throws", `${name}: ${line}`));
+      },
+    });
+    node.moreFlags = flags;
+    return node;
+  }
+}

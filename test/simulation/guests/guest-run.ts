@@ -1,0 +1,328 @@
+/**
+ * The life of a hub with guests. Episodes with faults alternate with episodes in which only liars disturb the hub, so that any election or
+ * slow write in those is their doing. Honest guests keep writing, and must equal the hub after each episode.
+ */
+import { present } from "../../../src/core/base/mod.ts";
+import { ForwardIds } from "../../../src/core/requests/forwarding/forwarded-write.ts";
+import type { Rng } from "../../support/rng.ts";
+import type { Inspector } from "../checks/inspector.ts";
+import { check } from "../edge/edge-checks.ts";
+import { edgeSizes } from "../edge/edge-options.ts";
+import type { HttpReply } from "../harness/simulated-http.ts";
+import type { SimulatedNode } from "../harness/simulated-node.ts";
+import type { Simulation } from "../harness/simulation.ts";
+import { Thread } from "../harness/thread.ts";
+import { textOf } from "../sql/cluster.ts";
+import { Fleet, isSuccess, tokenFile } from "./fleet.ts";
+import { Liar } from "./liar.ts";
+import { liarTokens, lies, type Stage } from "./lies.ts";
+
+const runMsMax = 3_600_000;
+const rounds = 3;
+/** A write on a guest waits this long for the guest's copy. */
+const ownWriteMsMax = 5_000;
+const commitMsMax = 1_000;
+/** The guests' budget, and the replies with which one of them exceeds it. */
+const unsentBytesMax = 24 << 20;
+const schema = [
+  ...["t", "sales", "guarded", "scratch", "trinket"].map((table) => `CREATE TABLE ${table} (a)`),
+  "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 64) INSERT INTO t SELECT randomblob(4000) FROM s",
+];
+const contents = ["SELECT hex(substr(a, -4)) FROM t", "SELECT a FROM sales", "SELECT count(*) FROM scratch"];
+const nextForwardId = ForwardIds.prototype.next;
+
+export class GuestRun {
+  readonly #sim: Simulation;
+  readonly #rng: Rng;
+  readonly #inspector: Inspector;
+  readonly #fleet: Fleet;
+  readonly #secrets = new Map<string, string>();
+  /** The name of each honest guest's token. */
+  readonly #tokens = new Map<SimulatedNode, string>();
+  readonly #acknowledged: number[] = [];
+  #lastSale = 0;
+  #lastForwardId = 0n;
+  entries = 0;
+
+  constructor(sim: Simulation, inspector: Inspector) {
+    this.#sim = sim;
+    this.#rng = sim.rng("guests");
+    this.#inspector = inspector;
+    this.#fleet = new Fleet(sim, this.#rng);
+    this.#fleet.network.addHost("liar");
+    sim.forbidsThreadFailures = true;
+    const seen = (id: bigint): bigint => {
+      if (/^n\d/.test(sim.running?.name ?? "")) this.#lastForwardId = id;
+      return id;
+    };
+    ForwardIds.prototype.next = function () {
+      return seen(nextForwardId.call(this));
+    };
+  }
+
+  get operations(): number {
+    return this.#fleet.requests;
+  }
+
+  async live(): Promise<void> {
+    check(await this.#sim.play(() => this.#play(), runMsMax), "every episode ends", `not after ${runMsMax} ms`);
+  }
+
+  close(): void {
+    ForwardIds.prototype.next = nextForwardId;
+    this.#fleet.close();
+  }
+
+  async #play(): Promise<void> {
+    await this.#setUp();
+    const faults = Object.entries({
+      crashes: () => this.#whileSelling(() => this.#crash()),
+      partitions: () => this.#whileSelling(() => this.#partition()),
+      absence: () => this.#whileSelling(() => this.#stayAway()),
+      "new tokens": () => this.#whileSelling(() => this.#renewTokens()),
+      withdrawal: () => this.#withdraw(),
+      load: () => this.#loadBackup(),
+      "older disks": () => this.#restoreDisks(),
+    });
+    const lying = Object.entries(lies).map(([name, lie]) => [name, () => this.#endure(name, lie)] as const);
+    const rng = this.#rng;
+    const episodes = [...rng.shuffled(faults).slice(0, rounds), ...rng.shuffled(lying).slice(0, rounds)];
+    for (const [name, play] of rng.shuffled(episodes)) {
+      this.#sim.line("sim", `episode: ${name}`);
+      await play();
+      await this.#compare();
+      this.#sim.coverage.hit(`guests: ${name}`);
+    }
+  }
+
+  async #setUp(): Promise<void> {
+    const fleet = this.#fleet;
+    for (const hub of fleet.hubs) {
+      hub.start();
+      await fleet.reachLeader([hub]);
+    }
+    await fleet.fetch(fleet.leader, "/db/execute", schema);
+    await fleet.fetch(fleet.leader, "/databases/shop", {});
+    await fleet.fetch(fleet.leader, "/db/execute?db=shop", ["CREATE TABLE scratch (a)"]);
+    for (const [name, terms] of Object.entries(liarTokens))
+      this.#secrets.set(name, await fleet.createToken(name, terms));
+    for (const guest of fleet.guests) {
+      await this.#giveToken(guest);
+      guest.start();
+    }
+    await this.#compare();
+  }
+
+  async #giveToken(guest: SimulatedNode): Promise<void> {
+    const name = `${guest.name}-${this.#fleet.requests}`;
+    const terms = this.#rng.pick([{}, { tables: { "*": ["read"], sales: ["read", "insert"] } }]);
+    guest.disk.put(tokenFile, Buffer.from(await this.#fleet.createToken(name, terms)));
+    guest.disk.setModified(tokenFile, this.#sim.nowMs);
+    this.#tokens.set(guest, name);
+  }
+
+  /** Inserts a row in one of the ways that a client can, and returns whether that was acknowledged. */
+  async #sell(node: SimulatedNode): Promise<boolean> {
+    const fleet = this.#fleet;
+    const sale = ++this.#lastSale;
+    const sql = `INSERT INTO sales VALUES (${sale})`;
+    const startMs = this.#sim.nowMs;
+    const reply = await this.#rng.pick([
+      () => fleet.send(node, "/db/execute", [sql]),
+      () => fleet.send(node, "/db/execute?queue&wait", [sql]),
+      () => fleet.send(node, "/db/request", [sql], { headers: { "idempotency-key": `sale-${sale}` } }),
+      () => fleet.send(node, "/v2/pipeline", { requests: [{ type: "execute", stmt: { sql } }, { type: "close" }] }),
+      () => this.#transact(node, sql),
+    ])();
+    this.#sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
+    if (!isSuccess(reply)) return false;
+    this.#acknowledged.push(sale);
+    if (fleet.guests.includes(node) && this.#sim.nowMs - startMs < ownWriteMsMax) {
+      const read = await fleet.send(node, "/db/query?level=none", [`SELECT a FROM sales WHERE a = ${sale}`]);
+      check(!isSuccess(read) || textOf(read).includes("values"), "a guest reads its own writes", `sale ${sale}`);
+    }
+    return true;
+  }
+
+  /** Takes the write lock only with its last request, so that a slow link delays no other write. */
+  async #transact(node: SimulatedNode, write: string): Promise<HttpReply> {
+    const send = (baton: string | null, ...texts: string[]) =>
+      this.#fleet.send(node, "/v2/pipeline", {
+        baton,
+        requests: texts.map((sql) => ({ type: "execute", stmt: { sql } })),
+      });
+    const begun = await send(null, "BEGIN");
+    return isSuccess(begun) ? send(JSON.parse(textOf(begun)).baton, write, "COMMIT") : begun;
+  }
+
+  #whileSelling(work: () => Promise<void>): Promise<void> {
+    const steps = this.#fleet.guests.map((guest) => async () => {
+      await this.#sell(guest);
+      await this.#sim.sleep(this.#rng.wait(300));
+    });
+    return this.#fleet.during(work, steps);
+  }
+
+  async #crash(): Promise<void> {
+    const fleet = this.#fleet;
+    const rng = this.#rng;
+    for (let left = 3; left > 0; left--) {
+      await this.#sim.sleep(rng.wait(3000));
+      const node = rng.pick([fleet.leader, rng.pick(fleet.hubs), rng.pick(fleet.guests)]);
+      await this.#duringSale(() => (rng.chance(0.5) ? node.kill() : node.powerOff()));
+      node.start();
+    }
+  }
+
+  async #partition(): Promise<void> {
+    const { network, hubs, guests } = this.#fleet;
+    const rng = this.#rng;
+    for (let left = 3; left > 0; left--) {
+      const { name } = rng.pick([this.#fleet.leader, ...hubs, ...guests]);
+      await this.#duringSale(() => {
+        for (const other of hubs) network.block(other.name, name);
+        if (rng.chance(0.5)) for (const other of hubs) network.block(name, other.name);
+        network.cutOne();
+      });
+      if (rng.chance(0.2)) network.forgetConnections("far");
+      network.heal();
+      await this.#sim.sleep(rng.wait(3000));
+    }
+  }
+
+  /** Causes a fault while a write is in flight, and lets it last for a while. */
+  async #duringSale(fault: () => void): Promise<void> {
+    void this.#sell(this.#fleet.guests[0]);
+    await this.#sim.sleep(5 * this.#rng.random());
+    fault();
+    await this.#sim.sleep(100 + this.#rng.wait(4000));
+  }
+
+  async #stayAway(): Promise<void> {
+    const guest = this.#rng.pick(this.#fleet.guests);
+    guest.powerOff();
+    await this.#churn(12);
+    guest.start();
+    await this.#churn(2);
+  }
+
+  async #renewTokens(): Promise<void> {
+    for (const guest of this.#fleet.guests) await this.#giveToken(guest);
+    await this.#sim.sleep(15_000);
+  }
+
+  async #withdraw(): Promise<void> {
+    const fleet = this.#fleet;
+    const guest = this.#rng.pick(fleet.guests);
+    const count = () => fleet.value(guest, "SELECT count(*) FROM sales");
+    const before = await count();
+    await fleet.fetch(fleet.leader, `/tokens/${this.#tokens.get(guest)}`, null, { method: "DELETE" });
+    for (const node of [fleet.leader, ...fleet.guests])
+      check((await this.#sell(node)) === (node !== guest), "a withdrawal cuts off one guest", node.name);
+    await this.#sim.sleep(3000);
+    check((await count()) === before, "a withdrawal cuts off one guest", `${guest.name} has got later rows`);
+    await this.#giveToken(guest);
+  }
+
+  async #loadBackup(): Promise<void> {
+    const fleet = this.#fleet;
+    const backup = await fleet.send(fleet.leader, "/db/backup", null);
+    await this.#sellInVain();
+    await fleet.fetch(fleet.leader, "/db/load", backup.type === "answer" ? backup.body : null);
+  }
+
+  async #restoreDisks(): Promise<void> {
+    const fleet = this.#fleet;
+    const images = new Map(fleet.hubs.map((hub) => [hub, hub.disk.clone()]));
+    if (this.#rng.chance(0.5)) await this.#crash();
+    await this.#sellInVain();
+    // While the guests are away, the hub may reuse their terms and indexes.
+    const absent = fleet.guests.filter(() => this.#rng.chance(0.5));
+    for (const node of [...absent, ...fleet.hubs]) node.powerOff();
+    for (const [hub, image] of images) {
+      hub.restore(image);
+      hub.start();
+    }
+    await fleet.reachLeader(fleet.hubs);
+    for (let left = this.#rng.pick([0, 40]); left > 0; left--) await this.#sell(fleet.leader);
+    for (const guest of absent) guest.start();
+  }
+
+  /** Makes writes that the hub is going to lose. */
+  async #sellInVain(): Promise<void> {
+    await this.#whileSelling(() => this.#sim.sleep(2000));
+    await this.#compare();
+  }
+
+  async #churn(writes: number): Promise<void> {
+    const fleet = this.#fleet;
+    for (let left = writes; left > 0; left--) {
+      await fleet.fetch(fleet.leader, "/db/execute", ["UPDATE t SET a = randomblob(4000)"]);
+      await this.#sim.sleep(400);
+      for (const hub of fleet.hubs) {
+        const { logBytes } = fleet.machineOf(hub);
+        check(
+          logBytes <= 2 * edgeSizes.logBytesMax,
+          "guests hold back a bounded log",
+          `${hub.name}: ${logBytes} bytes`,
+        );
+      }
+    }
+  }
+
+  async #endure(name: string, lie: (stage: Stage) => Promise<void>): Promise<void> {
+    const fleet = this.#fleet;
+    const sim = this.#sim;
+    const { term, network } = fleet;
+    const place = { host: "liar", main: new Thread(sim, "liar/main", (error) => sim.fail(error)) };
+    const connect: Stage["connect"] = async (token) => {
+      const secret = present(this.#secrets.get(token), "the token exists");
+      const liar = new Liar(network.dialHubOf(place), this.#inspector.hasher, this.#rng.pick(fleet.hubs).name, secret);
+      await liar.greeted;
+      return liar;
+    };
+    const stage = {
+      fleet,
+      rng: sim.rng(name),
+      connect,
+      lastForwardId: () => this.#lastForwardId,
+      churn: () => this.#churn(24),
+    };
+    const probes = fleet.hubs.map((hub) => async () => {
+      const startMs = sim.nowMs;
+      check(await this.#sell(hub), "no guest makes a write fail", hub.name);
+      // Like any client that may write, a liar can hold the write lock until its transaction times out.
+      const isInTime = name === "false calls" || sim.nowMs - startMs < commitMsMax;
+      check(isInTime, "no guest delays a commit", `${sim.nowMs - startMs} ms at ${hub.name}`);
+      await sim.sleep(400);
+    });
+    await this.#whileSelling(() => fleet.during(() => lie(stage), probes));
+    network.ended(place, false);
+    check(fleet.term === term, "no guest changes a term", `from ${term} to ${fleet.term}`);
+    check(network.unsentMost <= unsentBytesMax, "guests take bounded memory", `${network.unsentMost} unsent bytes`);
+    check(
+      (await fleet.value(fleet.leader, "SELECT count(*) FROM guarded")) === 0,
+      "a guest has only its token's rights",
+      name,
+    );
+  }
+
+  async #compare(): Promise<void> {
+    const fleet = this.#fleet;
+    const nodes = [...fleet.hubs, ...fleet.guests];
+    await fleet.reachLeader(nodes);
+    await fleet.until("honest guests end up equal to the hub", async () => {
+      const replies = await Promise.all(nodes.map((node) => fleet.send(node, "/db/query?level=none", contents)));
+      return replies.every(isSuccess) && new Set(replies.map(textOf)).size === 1;
+    });
+    const acknowledged = this.#acknowledged.splice(0);
+    const sales: number[] = JSON.parse(
+      `${await fleet.value(fleet.leader, "SELECT json_group_array(a) FROM sales", "linearizable")}`,
+    );
+    const lost = acknowledged.filter((sale) => !sales.includes(sale));
+    check(lost.length === 0, "no acknowledged write is lost", `sales ${lost}`);
+    const repeated = sales.filter((sale, at) => sales.indexOf(sale) !== at);
+    check(repeated.length === 0, "no write happens twice", `sales ${repeated}`);
+    this.entries = fleet.machineOf(fleet.leader).commitIndex;
+  }
+}

@@ -1,0 +1,38 @@
+import type { Mutant } from "./mutant.ts";
+
+const withGuests = { where: { voters: null, replicas: null, hasGuests: true }, seedsMax: 40 } as const;
+
+export const guestMutants: readonly Mutant[] = [
+  {
+    name: "guest-chooses-forward-id",
+    about: "a guest uses a follower's next forward ID, whose write is then taken for a retry",
+    file: "src/core/server/guests/guest-statements.ts",
+    from: "forwardIdOf(write.id)",
+    to: "write.id",
+    ...withGuests,
+  },
+  {
+    name: "guest-misses-own-write",
+    about: "a follower tells a guest to wait for an index from before its write",
+    file: "src/core/server/guests/guest-calls.ts",
+    from: "if (ledTerm !== host.cluster.term) await context.catchUp();",
+    to: "",
+    ...withGuests,
+  },
+  {
+    name: "guest-exceeds-memory",
+    about: "a guest's requests and unread replies pile up on the hub",
+    file: "src/core/server/guests/guest-memory.ts",
+    from: "this.#endLargest();",
+    to: "return;",
+    ...withGuests,
+  },
+  {
+    name: "guest-keeps-pin",
+    about: "the hub's log grows for as long as a guest pretends to copy",
+    file: "src/core/cluster/replication/snapshot-server.ts",
+    from: "logBytesAfter(snapshot.index) > this.#heldBytesMax",
+    to: "false",
+    ...withGuests,
+  },
+];
