@@ -7,7 +7,7 @@
  *
  * A contradicted node takes no more messages, and serves its copy until that is replaced. A member sees to the replacement itself.
  */
-import type { NodeId } from "../../base/mod.ts";
+import { logIndex, type NodeId } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { ClusterNode, ClusterState } from "../../consensus/node/mod.ts";
 import type { AppendEntries, EntryId, Message } from "../../consensus/raft/mod.ts";
@@ -36,8 +36,8 @@ export class HistoryCheck {
   #isContradicted = false;
   /** The database's checksum when the leader got in touch. Null once both are known to have the same pages. */
   #unconfirmed: bigint | null = null;
-  /** From the leader's latest message. */
-  #leaderCommit = 0;
+  /** The highest that the leader has named since it got in touch. Its latest message may have been overtaken by a heartbeat. */
+  #leaderCommit = logIndex(0);
   /** The leader is asked nothing before this time, which is infinite while an attempt runs. */
   #nextAttemptMs = 0;
   #pauseMs = pauseMsMin;
@@ -83,16 +83,16 @@ export class HistoryCheck {
 
   #heard({ from, term, leaderCommit }: AppendEntries): void {
     const { node, cluster, store } = this.#host;
-    this.#leaderCommit = leaderCommit;
+    const isNewContact = cluster.leader !== from || cluster.term !== term;
+    if (isNewContact || leaderCommit > this.#leaderCommit) this.#leaderCommit = leaderCommit;
     // A leader soon commits an entry of its own term, and refuses to describe this snapshot until then.
-    const newest = { index: leaderCommit, term };
+    const newest = { index: this.#leaderCommit, term };
     if (this.#isContradicted) return void this.#attempt(() => this.#replace(from, newest));
     const { checksum } = store.history.shape;
-    if (cluster.leader !== from || cluster.term !== term || leaderCommit < node.commitIndex)
-      this.#unconfirmed = checksum;
+    if (isNewContact || newest.index < node.commitIndex) this.#unconfirmed = checksum;
     // Storing pages verifies the checksum of the whole database.
     if (this.#unconfirmed !== checksum) this.#unconfirmed = null;
-    else if (node.commitTerm === term && leaderCommit <= node.commitIndex)
+    else if (node.commitTerm === term && newest.index <= node.commitIndex)
       void this.#attempt(() => this.#compare(from, newest));
   }
 
@@ -112,7 +112,7 @@ export class HistoryCheck {
     if (address === null) return false;
     if (newest.index < commitIndex) {
       const answer = await network.call(address, "node-meta", {}, callOptions);
-      if (answer.type !== "answered" || answer.value.leader?.id !== from) return false;
+      if (answer.type !== "answered" || answer.value.leader?.id !== from || cluster.term !== newest.term) return false;
       // Neither is proof alone: a message can be overtaken, and the answer counts only entries that the leader has synced.
       const index = Math.max(answer.value.commitIndex, this.#leaderCommit);
       if (index < commitIndex) this.contradict(`it has committed ${index} entries, and this node ${commitIndex}`);
