@@ -171,6 +171,8 @@ export class StatementForwarder {
       return outcomeReply(outcome, unreachedReply) ?? { type: "not-leader", isRead: true };
     });
     if (reply.type !== "not-leader") return reply;
+    // Running a barrier on another node would say nothing about this node's copy.
+    if (call.isBarrier === true && client.host.cluster.role !== "leader") return { type: "no-leader" };
     // This node leads now, or has been removed, or the request contains a write.
     const leftMs = timeoutMs - (client.host.nowMs() - startedMs);
     return this.#forward({ ...call, requestOptions: { ...call.requestOptions, timeoutMs: leftMs } }, caller);
