@@ -172,7 +172,8 @@ export class StatementForwarder {
     });
     if (reply.type !== "not-leader") return reply;
     // Running a barrier on another node would say nothing about this node's copy.
-    if (call.isBarrier === true && client.host.cluster.role !== "leader") return { type: "no-leader" };
+    const isBarrier = "isBarrier" in call && call.isBarrier === true;
+    if (isBarrier && client.host.cluster.role !== "leader") return { type: "no-leader" };
     // This node leads now, or has been removed, or the request contains a write.
     const leftMs = timeoutMs - (client.host.nowMs() - startedMs);
     return this.#forward({ ...call, requestOptions: { ...call.requestOptions, timeoutMs: leftMs } }, caller);
