@@ -6,6 +6,7 @@ import {
   done,
   failed,
   goDuration,
+  type Hasher,
   logFields,
   logWord,
   memoryShare,
@@ -20,6 +21,7 @@ import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress } from "./bound-address.ts";
 import { listenError } from "./error-hints.ts";
+import { Guests, type HubServices } from "./guests/mod.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
@@ -83,8 +85,8 @@ export interface ClientListener {
   readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls" | "settingsChanged"> | null;
   /** For example `127.0.0.1:4001`. */
   readonly boundAddress: string;
-  /** The most client connections, including those of guests, that the flag and the limit on open files allow. */
-  readonly connectionsMax: number;
+  /** Guests connect to this port, so a node without it loads none of their code. */
+  createGuests(services: HubServices, hasher: Hasher): Guests;
 }
 
 export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
@@ -178,7 +180,13 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       server,
       threads,
       boundAddress: boundAddress(httpAddress, server.port),
-      connectionsMax: settings.connectionsMax,
+      createGuests: (services, hasher) =>
+        new Guests(services, {
+          config,
+          ports: { ...ports, hasher },
+          log: options.log,
+          connectionsMax: settings.connectionsMax,
+        }),
     });
   } catch (error) {
     const { process: system } = ports;

@@ -34,6 +34,7 @@ import type { Extensions } from "../sql/extensions/mod.ts";
 import { Backups } from "./backups.ts";
 import { CallerThreads } from "./caller-threads.ts";
 import { ChangesWebhook } from "./changes-webhook.ts";
+import type { Guests } from "./guests/mod.ts";
 import { ClientService, DirectReads } from "./handlers/mod.ts";
 import type { ClientListener, HttpApiOptions } from "./http-api.ts";
 import { IdleMemory } from "./idle-memory.ts";
@@ -151,6 +152,8 @@ export class NodeServer {
   /** Null unless this node is a guest. */
   #followHub: ((host: NodeHost) => HubFollower) | null = null;
   #listener: ClientListener | null = null;
+  /** Null without an HTTP port, and until the host has started. */
+  #guests: Guests | null = null;
   /** Null until the credentials are known. */
   #api: HttpApiOptions | null = null;
   #app: Promise<App> | null = null;
@@ -439,7 +442,7 @@ export class NodeServer {
       host: () => this.#clientService.openHost,
       failed: (error) => this.#handlerFailed(error),
       acceptGuest: (socket) => {
-        if (this.#services !== null) return this.#services.guests.accept(socket);
+        if (this.#guests !== null) return this.#guests.accept(socket);
         socket.close();
         return { received: () => undefined, drained: () => undefined, closed: () => undefined };
       },
@@ -524,7 +527,10 @@ export class NodeServer {
       service: this.service,
       ports,
       hasher,
-      connectionsMax: this.#listener?.connectionsMax ?? 0,
+      createGuests: (services) => {
+        this.#guests = this.#listener?.createGuests(services, hasher) ?? null;
+        return this.#guests ?? { counts: null, list: () => [] };
+      },
       log,
       isRestoring: () => this.#backups.isRestoring,
       backedUp: () => this.#clientService.backedUp(),

@@ -20,10 +20,10 @@ import { type Config, isLoopback } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { ActivityMonitor, type ClusterOperations, IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
-import { housekeeper, type Service } from "../service/mod.ts";
+import { housekeeper, type LocalGuests, type Service } from "../service/mod.ts";
 import type { DifferenceScope } from "../storage/work/mod.ts";
 import { MeasuredMemory } from "../storage/work/mod.ts";
-import { Guests } from "./guests/mod.ts";
+import type { HubServices } from "./guests/mod.ts";
 import {
   ClusterWorkload,
   DatabaseIdentities,
@@ -50,8 +50,7 @@ interface NodeServicesOptions {
   readonly joinAddresses: JoinAddresses;
   readonly ports: Pick<RuntimePorts, "clock" | "compression" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
-  /** The limit on HTTP connections. */
-  readonly connectionsMax: number;
+  createGuests(services: HubServices): LocalGuests;
   readonly log: Logger;
   readDirectly(sql: string): Promise<readonly object[] | null>;
   /** True until the initial restore has finished. */
@@ -103,7 +102,7 @@ export class NodeServices {
   readonly probes: NodeProbes;
   readonly formation: Formation;
   readonly peers: PeerService;
-  readonly guests: Guests;
+  readonly guests: LocalGuests;
   readonly leave: GracefulLeave;
   readonly reaper: MemberReaper;
   readonly maintenance: Maintenance;
@@ -232,9 +231,7 @@ export class NodeServices {
         ...host.rowChanges.calls,
       },
     });
-    const { hasher, connectionsMax } = options;
-    const guestPorts = { clock, timers, hasher, compression: ports.compression, entropy: ports.entropy };
-    this.guests = new Guests(this, { config, ports: guestPorts, log, connectionsMax });
+    this.guests = options.createGuests(this);
     this.leave = new GracefulLeave(this, config, clock, timers);
     this.maintenance = new Maintenance(
       config,
