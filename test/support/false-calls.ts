@@ -116,6 +116,7 @@ export function falseCalls(rng: Rng, facts: HubFacts): readonly FalseCall[] {
     ...{ "keep-capturing": of(), "use-databases": of(), load: of(), "node-state": of("http://liar") },
     heartbeat: of(`n${rng.within(1, 3)}`, null, facts.term + 1, index(), term(), index(), 1),
     workload: of("n1", "reset"),
+    guests: of(),
     identity: of(rng.pick(["shop", "missing"])),
     lease: of(rng.pick(["prepare", "renew", "release", "await"]), index(), index(), ...rng.pick([[], ["missing"]])),
     "read-index": of(term()),

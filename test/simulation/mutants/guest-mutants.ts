@@ -15,8 +15,8 @@ export const guestMutants: readonly Mutant[] = [
     name: "guest-misses-own-write",
     about: "a follower tells a guest to wait for an index from before its write",
     file: "src/core/server/guests/guest-calls.ts",
-    from: "if (ledTerm !== host.cluster.term) await context.catchUp();",
-    to: "",
+    from: "ledTerm === host.cluster.term || (await context.catchUp())",
+    to: "true",
     ...withGuests,
   },
   {

@@ -1,3 +1,4 @@
+import { logIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { CommonAbility } from "../../cluster/membership/mod.ts";
 import { type IncomingCall, isForMembers, membershipProof, type OutgoingReply } from "../../peers/transport/mod.ts";
@@ -100,6 +101,9 @@ async function readIndex(
   return { type: "answered", value: { index: progress.awaitedIndex }, body: null };
 }
 
+/** Makes a device wait for as long as it ever does. */
+const unknownIndex = logIndex(Number.MAX_SAFE_INTEGER);
+
 /** The reply to a write names an index that contains it, for which the device waits so that it reads its own writes. */
 async function statements(
   context: CallContext,
@@ -116,10 +120,10 @@ async function statements(
   const checked = { ...call, args: args.value, signal: call.signal };
   const reply = await atLeader(context, guest, checked, mayWait ? "writes" : "others");
   if (reply.type !== "answered" || reply.value.type !== "json" || endpoint === "query") return reply;
-  if (ledTerm !== host.cluster.term) await context.catchUp();
+  const hasWrite = ledTerm === host.cluster.term || (await context.catchUp());
   guest.progress.awaitedIndex = host.node.commitIndex;
   context.feed.wake();
-  return { ...reply, value: { ...reply.value, index: host.node.commitIndex } };
+  return { ...reply, value: { ...reply.value, index: hasWrite ? host.node.commitIndex : unknownIndex } };
 }
 
 async function atLeader<N extends CallName>(
