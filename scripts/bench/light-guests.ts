@@ -74,6 +74,7 @@ class LightGuest {
           ended: () => {},
         },
       );
+      await hub.call("follow", { ...this.position, state: "busy" }, limit);
       while (await this.#follow(hub));
       hub.close("it has failed");
       // A load balancer would have tried another node at once.
