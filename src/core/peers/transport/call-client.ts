@@ -143,10 +143,10 @@ export class CallClient implements ConnectionEvents {
   }
 
   #fields<N extends CallName>(args: CallArguments[N], options: CallOptions): CallFields<N> {
-    const { timeoutMs, body = null, authorization = null } = options;
+    const { timeoutMs, body = null, authorization = null, extended } = options;
     const deadlineMs = this.#ports.clock.monotonicMs() + Math.min(timeoutMs, timerMsMax);
     const isTransfer = options.isTransfer ?? (body instanceof Uint8Array ? !isShort(body) : body !== null);
-    return { id: ++this.#lastId, args, body, authorization, deadlineMs, timeoutMs, isTransfer };
+    return { id: ++this.#lastId, args, body, authorization, deadlineMs, timeoutMs, extended, isTransfer };
   }
 
   #start<N extends CallName>(call: OutgoingCall<N>, { timeoutMs, signal }: CallOptions): void {
@@ -359,6 +359,7 @@ export class CallClient implements ConnectionEvents {
         return null;
       case "extend":
         call.deadlineMs = Math.max(call.deadlineMs, this.#ports.clock.monotonicMs() + frame.timeoutMs);
+        call.extended?.(frame.timeoutMs);
         return null;
       case "credit":
         progressed(call, this.#usedAtMs);

@@ -16,6 +16,8 @@ export interface CallOptions {
   readonly body?: CallBody | null;
   readonly authorization?: string | null;
   readonly signal?: StopSignal;
+  /** Called when the other node lengthens the timeout, so that a relay can pass that on. */
+  readonly extended?: ((timeoutMs: number) => void) | undefined;
 }
 
 export interface IncomingCall<N extends CallName> {

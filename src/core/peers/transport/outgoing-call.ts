@@ -11,7 +11,7 @@ import {
   readValue,
   writeArguments,
 } from "../wire/mod.ts";
-import type { CallBody, CallResult } from "./call-types.ts";
+import type { CallBody, CallOptions, CallResult } from "./call-types.ts";
 import type { ConnectionFault } from "./handshake.ts";
 import type { IncomingBody } from "./incoming-body.ts";
 import type { OutgoingBody } from "./outgoing-body.ts";
@@ -37,6 +37,7 @@ export interface ClientCall {
   /** Monotonic time at which the call times out. Infinite once the reply has started. */
   deadlineMs: number;
   readonly timeoutMs: number;
+  readonly extended: CallOptions["extended"];
   /** True once the request or the reply is known to be large. */
   isTransfer: boolean;
   /** Value of `PeerConnection.flushes` when the call was written, or null if it has not been. */
@@ -63,6 +64,7 @@ export interface CallFields<N extends CallName> {
   readonly authorization: string | null;
   readonly deadlineMs: number;
   readonly timeoutMs: number;
+  readonly extended: CallOptions["extended"];
   readonly isTransfer: boolean;
 }
 
@@ -75,6 +77,7 @@ export class OutgoingCall<N extends CallName> implements ClientCall {
   readonly authorization: string | null;
   deadlineMs: number;
   readonly timeoutMs: number;
+  readonly extended: CallOptions["extended"];
   isTransfer: boolean;
   writtenInFlush: number | null = null;
   isRetry = false;
@@ -92,6 +95,7 @@ export class OutgoingCall<N extends CallName> implements ClientCall {
     this.authorization = call.authorization;
     this.deadlineMs = call.deadlineMs;
     this.timeoutMs = call.timeoutMs;
+    this.extended = call.extended;
     this.isTransfer = call.isTransfer;
     this.#settled = settled;
   }

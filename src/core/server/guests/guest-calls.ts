@@ -117,7 +117,9 @@ async function statements(
   const { endpoint, format } = args.value;
   const mayWait = endpoint !== "query" && format !== null && summaryOf(format, body).baton === null;
   const ledTerm = host.cluster.role === "leader" ? host.cluster.term : null;
-  const checked = { ...call, args: args.value, signal: call.signal };
+  // Only then does a long write step aside for other tenants, which a guest must not be able to prevent.
+  const isExtensible = args.value.requestOptions.options.database !== undefined;
+  const checked = { ...call, args: { ...args.value, isExtensible }, signal: call.signal };
   const reply = await atLeader(context, guest, checked, mayWait ? "writes" : "others");
   if (reply.type !== "answered" || reply.value.type !== "json" || endpoint === "query") return reply;
   const hasWrite = ledTerm === host.cluster.term || (await context.catchUp());
@@ -156,7 +158,7 @@ async function callLeader<N extends CallName>(
   if (host.cluster.role === "leader") return peers.called(name, { ...call, authorization, signal });
   const leader = host.cluster.leaderMember;
   if (leader === null) return { type: "failed", error: { type: "not-leader", leader } };
-  const options = { timeoutMs: deadlineMs - host.nowMs(), body, authorization, signal };
+  const options = { timeoutMs: deadlineMs - host.nowMs(), body, authorization, signal, extended: call.extend };
   const result = await host.network.call(leader.address, name, args, options);
   return result.type === "unsent" ? { type: "failed", error: { type: "not-leader", leader: null } } : result;
 }

@@ -258,6 +258,20 @@ describe("RPCs between nodes", () => {
     expect(await endedAfter(50)).toEqual([true, true, true]);
   });
 
+  test("a relay passes on a lengthened timeout", async () => {
+    const harness = new Loopback();
+    const [a, b, c] = await nodesOf(harness, "a", "b", "c");
+    if (a === undefined || b === undefined || c === undefined) throw new Error("three nodes");
+    c.answers.remove = (call) => new Promise(() => call.extend(3000));
+    b.answers.remove = ({ args, extend }) =>
+      new Promise(() => b.network.call("c:4002", "remove", args, { timeoutMs: 1000, extended: extend }));
+    const call = watched(a.network.call("b:4002", "remove", { id: "x" }, { timeoutMs: 1000 }));
+    await harness.run(2900);
+    expect(call.value).toBeNull();
+    await harness.run(300);
+    expect(call.value).toMatchObject({ type: "unanswered" });
+  });
+
   test("an RPC written to an already closed connection is sent over a new one", async () => {
     const harness = new Loopback();
     const [a, b] = await nodesOf(harness, "a", "b");
