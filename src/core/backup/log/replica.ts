@@ -68,7 +68,16 @@ export type Presence = "running" | "quiet" | "stopped";
 
 class DamagedFileError extends Error {}
 
-const isRefusal = (error: unknown): boolean => error instanceof Error && error.name === "StoreRefusal";
+/** Waits for a write that shipping can do without. Returns false if the store refuses it. */
+async function isAccepted(write: Promise<unknown>): Promise<boolean> {
+  try {
+    await write;
+    return true;
+  } catch (error) {
+    if (error instanceof Error && error.name === "StoreRefusal") return false;
+    throw error;
+  }
+}
 
 /** Identifies a file within a backup replica. */
 type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
@@ -110,7 +119,7 @@ export class BackupReplica {
 
   #putProbe(signal: AbortSignal): Promise<"stored" | "exists"> {
     const { store, layout } = this.#place;
-    return store.put(layout.ownKey(probeFile), new Uint8Array(0), { ifAbsent: true }, signal);
+    return store.put(layout.ownKey(probeFile), new Uint8Array(0), { ifAbsent: true, isDisposable: true }, signal);
   }
 
   /** Resolves once the store serves a read or answers a write. Either is enough, because a store that refuses one may still take uploads. */
@@ -118,9 +127,7 @@ export class BackupReplica {
     const reached = new AbortController();
     const stop = AbortSignal.any([signal, reached.signal]);
     // The write is left to finish, because aborting it would leave a scratch file in a directory.
-    const write = this.#putProbe(signal).catch((error: unknown) => {
-      if (!isRefusal(error)) throw error;
-    });
+    const write = isAccepted(this.#putProbe(signal));
     // If both fail, the write's error is the one that explains why nothing is uploaded.
     await Promise.any([write, this.owner(stop)]).catch(() => write);
     reached.abort();
@@ -151,7 +158,7 @@ export class BackupReplica {
       if (!Number.isNaN(offsetMs)) return { offsetMs, mayBeOwn: false };
     }
     const sentMs = clock.monotonicMs();
-    if (!(await this.#overwrite(probeFile, [], signal))) return null;
+    if (!(await isAccepted(store.put(key, new Uint8Array(0), { isDisposable: true }, signal)))) return null;
     const atMs = (sentMs + clock.monotonicMs()) / 2;
     const dateMs = (await store.head(key, signal))?.modifiedMs ?? 0;
     return dateMs > 0 ? { offsetMs: dateMs - atMs, mayBeOwn: store.mayShareClock === true } : null;
@@ -164,7 +171,7 @@ export class BackupReplica {
 
   /** Does nothing on a store that forbids overwriting, where no successor can record itself as the owner either. */
   async setPresence(clusterId: string, presence: Presence, signal: AbortSignal): Promise<void> {
-    await this.#overwrite(presenceFile, [clusterId, presence], signal);
+    await isAccepted(this.#writeLines(presenceFile, [clusterId, presence], false, signal));
   }
 
   async owner(signal: AbortSignal): Promise<ReplicaOwner> {
@@ -274,17 +281,6 @@ export class BackupReplica {
     const { store, layout } = this.#place;
     const body = await store.get(layout.ownKey(name), null, signal);
     return body === null ? [] : (await new Response(body).text()).split("\n");
-  }
-
-  /** Writes a file that shipping can do without. Returns false if the store refuses it. */
-  async #overwrite(name: string, lines: readonly string[], signal: AbortSignal): Promise<boolean> {
-    try {
-      await this.#writeLines(name, lines, false, signal);
-      return true;
-    } catch (error) {
-      if (isRefusal(error)) return false;
-      throw error;
-    }
   }
 
   async #writeLines(

@@ -41,13 +41,14 @@ export class FileStore implements ObjectStore {
       const file = await files.open(scratch, "create");
       try {
         await writeBody(file, body, signal);
+        if (options.isDisposable !== true) await file.call("dataSync");
       } finally {
         await file.call("close");
       }
       if (options.timeMs !== undefined) await files.call("setModified", scratch, options.timeMs);
       if (options.ifAbsent !== true) await files.call("rename", scratch, path);
       else if (!(await nameIfAbsent(files, scratch, path))) return "exists";
-      await files.call("syncDir", dir);
+      if (options.isDisposable !== true) await files.call("syncDir", dir);
       return "stored";
     } finally {
       await files.call("remove", scratch);
@@ -150,7 +151,6 @@ async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal)
         throw error;
       }
     }
-  await file.call("dataSync");
 }
 
 /** Reads a part of a file, and closes it. Errors with the reason of `signal` once that is aborted. */

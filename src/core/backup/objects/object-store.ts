@@ -28,6 +28,8 @@ export interface PutOptions {
   readonly metadata?: Readonly<Record<string, string>>;
   /** The object's own Unix time. Directories store it as the file's mtime, and buckets in Litestream's metadata. */
   readonly timeMs?: number;
+  /** Whether a power failure may lose the object. A directory then doesn't sync it, because each sync wears flash storage. */
+  readonly isDisposable?: boolean;
 }
 
 /** How a store can fail to support `ifAbsent`: it rejects the condition, or ignores it for multipart uploads. */
