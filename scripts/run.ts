@@ -20,6 +20,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "tokens",
     "transactions",
     "vectors",
+    "wear",
   ],
   stress: ["crowd", "fuzz", "greedy-clients", "nemesis", "raft-sim", "small-machine", "soak"],
 };

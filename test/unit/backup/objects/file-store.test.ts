@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { BackupReplica } from "../../../../src/core/backup/log/mod.ts";
 import { FileStore } from "../../../../src/core/backup/objects/mod.ts";
-import { blockingFiles } from "../../../../src/core/ports/async-files.ts";
+import { AsyncFiles, blockingFiles } from "../../../../src/core/ports/async-files.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
 import { clock, entropy } from "../../../../src/runtime/shared/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
@@ -20,3 +21,19 @@ test.each(["EPERM", "ENOTSUP", "EISDIR"])(
     expect(disk.bytes("/backups/key")).toEqual(Uint8Array.of(1));
   },
 );
+
+test("reading a directory's clock syncs nothing, unlike storing a file", async () => {
+  const disk = blockingFiles(new FaultyFiles());
+  const syncs: string[] = [];
+  const files = new AsyncFiles((call) => {
+    if (/sync/i.test(call.name)) syncs.push(call.name);
+    return disk.run(call);
+  });
+  const store = new FileStore(files, { clock, entropy }, "/backups");
+  const replica = new BackupReplica({ store, name: "", layout: { ownKey: String, fileKey: String } });
+  const { signal } = new AbortController();
+  await replica.readClock(clock, signal);
+  expect(syncs).toEqual([]);
+  await replica.setPresence("one", "running", signal);
+  expect(syncs).toEqual(["dataSync", "syncDir"]);
+});
