@@ -542,7 +542,16 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "cli/shell": {
-    modules: ["base", "ports", "auth", "sql/words", "tabular/writing", "client/protocol", "sql/statistics"],
+    modules: [
+      "base",
+      "ports",
+      "auth",
+      "sql/words",
+      "tabular/writing",
+      "client/protocol",
+      "sql/statistics",
+      "storage/work",
+    ],
     types: ["config", "client", "service"],
   },
   "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2", "web-socket-library"] },

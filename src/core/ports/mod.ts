@@ -66,6 +66,7 @@ export {
   webSocketRefusal,
 } from "./http-server.ts";
 export type { Logger } from "./logger.ts";
+export { type DatabaseOutput, databaseCompanions, type Output, type Outputs } from "./outputs.ts";
 export {
   type AcceptGuest,
   type ClientTls,

@@ -4,6 +4,7 @@ import type { Dns } from "./dns.ts";
 import type { Files } from "./files.ts";
 import type { HttpClient } from "./http-client.ts";
 import type { ServeHttp } from "./http-server.ts";
+import type { Outputs } from "./outputs.ts";
 import type { DialHub, Peers } from "./peers.ts";
 import type { Process } from "./process.ts";
 import type { Profiler } from "./profiler.ts";
@@ -29,6 +30,8 @@ export interface RuntimePorts {
   readonly compression: Compression;
   readonly dns: Dns;
   readonly profiler: Profiler;
+  /** For commands that write users' files. */
+  readonly loadOutputs: () => Promise<Outputs>;
   /** For the shell. */
   readonly openTerminal: OpenTerminal;
 }

@@ -7,8 +7,8 @@ import { sleep } from "./clock.ts";
 import { drainPipe } from "./pipes.ts";
 import { type Fs, forWindows } from "./windows-files.ts";
 
-const sharedFileMode = 0o644;
-const privateFileMode = 0o600;
+export const sharedFileMode = 0o644;
+export const privateFileMode = 0o600;
 const privateDirMode = 0o700;
 const isWindows = process.platform === "win32";
 /** Each thread keeps descriptors in reserve, since a checkpoint opens several files in a row. On Windows, sockets don't use them up. */
@@ -214,7 +214,8 @@ class PosixFile implements FileHandle {
   }
 }
 
-function attempt<T>(call: () => T): T {
+/** Turns the errors of a call into `FileError`. */
+export function attempt<T>(call: () => T): T {
   try {
     return call();
   } catch (error) {

@@ -59,6 +59,7 @@ export function createPorts(quirks: Quirks): Ports {
         return httpClient.request(request, signal);
       },
     },
+    loadOutputs: async () => (await import("./outputs.ts")).outputsOf(quirks.files ?? files),
     openTerminal: async (options) => (await import("./terminal.ts")).openTerminal(options),
     peers: new NetPeers(sockets),
     process: createProcess(quirks.process),

@@ -13,71 +13,26 @@ import {
   parentOf,
 } from "../../base/mod.ts";
 import { flagsText, parseFlags } from "../../config/mod.ts";
-import { blockingFiles, type FileHandle, type Files, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
+import {
+  blockingFiles,
+  type DatabaseOutput,
+  databaseCompanions,
+  type Files,
+  type RuntimePorts,
+  tryNodeLock,
+} from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
-import { txidText } from "../../storage/ltx/mod.ts";
+import { type LtxHeader, txidText } from "../../storage/ltx/mod.ts";
 import { type RestoreCommand, restoreCommand, restoreOptions } from "./restore-options.ts";
 import { isOnlyForLibsql, verifyBackup } from "./verify-backup.ts";
 
-/** Endings of files that SQLite would take for parts of the database. */
-const companions = ["-wal", "-shm", "-journal"] as const;
-
-/** A database that is written to a temporary file, and renamed once it is complete. Throws FileError. */
-class OutputFile {
-  readonly handle: FileHandle;
+interface OutputFile {
+  readonly draft: DatabaseOutput;
+  /** Absolute, and no symbolic link. */
   readonly path: string;
-  readonly #files: Files;
-  readonly #temporaryPath: string;
-  readonly #replaces: boolean;
-
-  /** `path` is absolute. `replaces`: whether a database of this name may be replaced. `pid`: of this process. */
-  constructor(files: Files, path: string, replaces: boolean, pid: number, mode: "create" | "create-shared") {
-    this.#files = files;
-    this.path = path;
-    this.#replaces = replaces;
-    this.#temporaryPath = `${path}.${pid}.tmp`;
-    this.handle = files.open(this.#temporaryPath, mode);
-    this.handle.truncate(0);
-  }
-
-  /** Syncs and renames the file. Fails if a database that may not be replaced is in the way. */
-  finish(): Outcome<null> {
-    const fault = this.#replaces ? null : takenBy(this.#files, this.path);
-    if (fault !== null) return failed(fault);
-    this.handle.dataSync();
-    this.#replace();
-    return done(null);
-  }
-
-  /**
-   * Moves the old database's WAL and journal aside first, because SQLite would apply them to the new file. If the rename fails, they are
-   * moved back, because the old database is incomplete without them.
-   */
-  #replace(): void {
-    const [files, path, temporaryPath] = [this.#files, this.path, this.#temporaryPath];
-    const moved: string[] = [];
-    try {
-      for (const ending of companions.filter((one) => files.exists(path + one))) {
-        files.rename(path + ending, temporaryPath + ending);
-        moved.push(ending);
-      }
-      // `exists` is false for dangling symbolic links, so those were not moved.
-      for (const ending of companions) files.remove(path + ending);
-      files.rename(temporaryPath, path);
-    } catch (error) {
-      for (const ending of moved) files.rename(temporaryPath + ending, path + ending);
-      throw error;
-    }
-    files.syncDir(parentOf(path));
-    for (const ending of moved) files.remove(temporaryPath + ending);
-  }
-
-  /** Closes the file. Removes it unless it was renamed. */
-  close(): void {
-    this.handle.close();
-    this.#files.remove(this.#temporaryPath);
-  }
+  /** Whether a database of this name may be replaced. */
+  readonly replaces: boolean;
 }
 
 /** Returns an error if the directory of a new file is missing, or null. */
@@ -88,7 +43,7 @@ function missingDir(files: Files, path: string): string | null {
 
 /** Returns an error if a file is in the way of a new database, or null. */
 function takenBy(files: Files, path: string): string | null {
-  const ending = ["", ...companions].find((one) => files.exists(`${path}${one}`));
+  const ending = ["", ...databaseCompanions].find((one) => files.exists(`${path}${one}`));
   return ending === undefined ? null : `${path}${ending} exists; -force replaces it`;
 }
 
@@ -144,22 +99,23 @@ async function carryOut(
   if (!place.ok) return place;
   const reader = new ReplicaReader(place.value, identity, await createHasher(), ports, stopping.signal);
   if (output === null) return listStates(reader, place.value.name);
-  const path = system.resolvePath(output);
+  const outputs = await ports.loadOutputs();
+  const path = outputs.targetOf(system.resolvePath(output));
   const fault =
     fileNameError(path, system.os) ??
     missingDir(ports.files, path) ??
     (replaces ? usedByNode(ports, path) : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
-  const file = new OutputFile(ports.files, path, replaces, system.pid, "create-shared");
-  const scratch = (): OutputFile => new OutputFile(ports.files, `${path}.all`, false, system.pid, "create");
-  const whole = database === undefined ? null : { database, file: scratch() };
+  const draft = outputs.replaceDatabase(path);
+  let whole: Parameters<typeof restoreInto>[1] = null;
   try {
-    const restored = await restoreInto(file, whole, reader, target, ports);
+    if (database !== undefined) whole = { database, file: outputs.scratch(path) };
+    const restored = await restoreInto({ draft, path, replaces }, whole, reader, target, ports);
     // A replica that is damaged, or of an older format, fails with another error.
     if (allowsNoReplica && !restored.ok && restored.error === noFilesError) return done("no matching backups found\n");
     return restored.ok ? restored : failed(`${place.value.name}: ${restored.error}`);
   } finally {
-    file.close();
+    draft.close();
     whole?.file.close();
   }
 }
@@ -174,21 +130,21 @@ async function listStates(reader: ReplicaReader, name: string): Promise<Outcome<
 /** With `whole`, the replica goes to that file, and only its named database to the output. */
 async function restoreInto(
   output: OutputFile,
-  whole: { readonly database: string; readonly file: OutputFile } | null,
+  whole: { readonly database: string; readonly file: Pick<DatabaseOutput, "handle" | "close"> } | null,
   reader: ReplicaReader,
   target: RestoreTarget,
-  { process: system, clock, entropy }: RuntimePorts,
+  { process: system, files, clock, entropy }: RuntimePorts,
 ): Promise<Outcome<string>> {
   const isTerminal = system.hasErrorTerminal();
   const say = (text: string): void => system.writeError(isTerminal ? `${eraseLine}${text}` : `${text}\n`);
   const progress = new RestoreProgress(clock, isTerminal ? terminalIntervalMs : lineIntervalMs, say);
-  const { handle } = whole?.file ?? output;
+  const { handle } = whole?.file ?? output.draft;
   const restored = await reader.restore(target, handle, progress);
   const wasm = await system.loadWasm();
   const { extractDatabase, verifyFile } = await importFileChecks();
   let written: Outcome<VerifiedFile> = restored.ok ? done({ file: handle, ...restored.value }) : restored;
   if (written.ok && whole !== null)
-    written = await extractDatabase(written.value, whole.database, output.handle, wasm, { clock, entropy });
+    written = await extractDatabase(written.value, whole.database, output.draft.handle, wasm, { clock, entropy });
   if (written.ok) say("checking the database");
   const checked = written.ok ? await verifyFile(written.value, wasm, { clock, entropy }) : written;
   if (isTerminal) system.writeError(eraseLine);
@@ -196,11 +152,21 @@ async function restoreInto(
   if (!written.ok) return written;
   if (!checked.ok && !isOnlyForLibsql(checked.error)) return failed(`the database is damaged: ${checked.error}`);
   if (!checked.ok) system.writeError(`warning: the database was not checked: ${checked.error}\n`);
-  const finished = output.finish();
-  if (!finished.ok) return finished;
-  const { last, timeMs, warning } = restored.value;
+  return finish(output, restored.value, written.value, { files, process: system });
+}
+
+/** Puts the database in place, unless one that may not be replaced has appeared meanwhile. Returns the text for the output. */
+function finish(
+  output: OutputFile,
+  { last, timeMs, warning }: LtxHeader & { readonly warning?: string | undefined },
+  { pageSize, pageCount }: VerifiedFile,
+  { files, process: system }: Pick<RuntimePorts, "files" | "process">,
+): Outcome<string> {
+  const fault = output.replaces ? null : takenBy(files, output.path);
+  if (fault !== null) return failed(fault);
+  output.draft.finish();
   if (warning !== undefined) system.writeError(`warning: ${warning}\n`);
-  const { pageSize, pageCount } = written.value;
+  if (output.draft.isStdout) return done("");
   const state = `state ${txidText(last)} of ${new Date(timeMs).toISOString()}`;
   return done(`restored ${output.path}: ${state}, ${friendlySize(pageSize * pageCount)}\n`);
 }

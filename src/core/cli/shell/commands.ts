@@ -5,7 +5,7 @@ import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
 import { readScript } from "./script-file.ts";
 import { type ApiResponse, CommandError, levels, readAnswer, type Session, upload } from "./session.ts";
-import { openInput, openOutput, saveBody } from "./shell-files.ts";
+import { isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
 import { isCommand, isExit, splitScript } from "./statement-lines.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
 
@@ -48,12 +48,12 @@ async function sayTree(session: Session, path: string, key: string): Promise<voi
 async function download(session: Session, path: string, file: string, done: string): Promise<void> {
   await session.client.send({ method: "GET", path }, async (response) => {
     if (response.status !== 200) throw errorOf(await readAnswer(response), ":");
-    await saveBody(session, file, response);
+    const output = openOutput(session, file, "replace");
+    await saveBody(output, response);
+    if (!output.isStdout) session.say(done);
   });
-  session.say(done);
 }
 
-const isSqlite = (head: Uint8Array): boolean => new TextDecoder("latin1").decode(head).startsWith("SQLite format 3\0");
 const isGzip = (head: Uint8Array): boolean => head[0] === 0x1f && head[1] === 0x8b;
 
 const targetOf = ({ client }: Session): string =>
@@ -132,9 +132,7 @@ async function dumpSystem(session: Session, file: string): Promise<void> {
       text += `\n${"=".repeat(41)}\nURL: ${url}/${path}\nStatus: ${answer.line}\n\n${answer.text}\n`;
     }
   }
-  const output = openOutput(session, file);
-  output.writeAt(new TextEncoder().encode(text), 0);
-  output.close();
+  saveText(openOutput(session, file, "replace"), text);
 }
 
 /** Returns a command that prints the rows of a query. */

@@ -55,6 +55,7 @@ async function converse(
   const isRqlite = system.program === "rqlite";
   const log = (text: string): void => system.writeError(`[client] ${new Date(clock.nowMs()).toISOString()} ${text}\n`);
   const client = new ApiClient({ ...ports, log }, settings, tls);
+  const outputs = await ports.loadOutputs();
   const home = homeOf((name) => system.env(name));
   const keepsHistory = home !== undefined && !(Number(system.env("RQLITE_HISTFILESIZE") ?? 1) <= 0);
   let completion: Completion | null = null;
@@ -75,6 +76,7 @@ async function converse(
   let hasReader = true;
   const session = new Session(client, files, {
     os: system.os,
+    outputs,
     isRqlite,
     bails: work.bails,
     exports: !isRqlite && (work.mode !== null || work.lines.length > 0 || terminal.isInteractive),

@@ -1,10 +1,17 @@
-import { type FileHandle, type Files, type HttpClientResponse, readResponse, type Terminal } from "../../ports/mod.ts";
+import {
+  type Files,
+  type HttpClientResponse,
+  type Output,
+  type Outputs,
+  readResponse,
+  type Terminal,
+} from "../../ports/mod.ts";
 import { codeOf } from "../../sql/words/mod.ts";
 import { csvLine, jsonParts } from "../../tabular/writing/mod.ts";
 import { type ApiClient, type ApiRequest, statementsBody } from "./api-client.ts";
 import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
 import { Script } from "./script.ts";
-import { openInput, openOutput } from "./shell-files.ts";
+import { openInput, openOutput, saveText } from "./shell-files.ts";
 import { changesRows, isWrite, statementsOf } from "./statement-text.ts";
 import { exactValue, type OutputStyle, type OwnMode, ownModes, tableText } from "./table-text.ts";
 import { isList, isNumber, isObject, type Json, parseVerbatim, textOf } from "./verbatim-json.ts";
@@ -25,6 +32,7 @@ type WindowSize = NonNullable<ReturnType<Terminal["window"]>>;
 interface ShellEnvironment {
   /** As in the `Process` port. */
   readonly os: string;
+  readonly outputs: Outputs;
   /** Whether it has only rqlite's commands. */
   readonly isRqlite: boolean;
   /** Whether the first error ends it. */
@@ -93,9 +101,9 @@ export class Session {
   readonly script: Script = new Script(this);
   /** Name of the file that results go to; null: stdout. */
   outputName: string | null = null;
-  #output: { readonly file: FileHandle; position: number } | null = null;
+  #output: Output | null = null;
   /** The file for the next result only. */
-  #once: FileHandle | null = null;
+  #once: Output | null = null;
   #hasFailed = false;
   /** Whether `/db/request` has refused the user, as it does anyone who lacks `query` or `execute`. */
   #hasOnePermission = false;
@@ -151,16 +159,17 @@ export class Session {
 
   /** Sends the next result to a file. */
   once(path: string | null): void {
-    const file = path === null ? null : openOutput(this, path);
+    const file = path === null ? null : openOutput(this, path, "replace");
     this.#once?.close();
     this.#once = file;
   }
 
   /** Prints a result. */
   result(text: string): void {
-    if (this.#once === null) this.#write(text);
-    else this.#once.writeAt(new TextEncoder().encode(text), 0);
-    this.once(null);
+    const once = this.#once;
+    this.#once = null;
+    if (once === null) this.#write(text);
+    else saveText(once, text);
   }
 
   /** Prints rows in the current mode. */
@@ -207,20 +216,15 @@ export class Session {
   }
 
   #write(text: string): void {
-    if (this.#output === null) {
-      this.environment.print(text);
-      return;
-    }
-    const bytes = new TextEncoder().encode(text);
-    this.#output.file.writeAt(bytes, this.#output.position);
-    this.#output.position += bytes.length;
+    if (this.#output === null) this.environment.print(text);
+    else this.#output.append(new TextEncoder().encode(text));
   }
 
   /** Sends results to a file from now on, or to stdout. */
   redirect(path: string | null): void {
-    const file = path === null ? null : openOutput(this, path);
-    this.#output?.file.close();
-    this.#output = file === null ? null : { file, position: 0 };
+    const file = path === null ? null : openOutput(this, path, "overwrite");
+    this.#output?.close();
+    this.#output = file;
     this.outputName = path;
   }
 

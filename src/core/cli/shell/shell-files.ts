@@ -1,35 +1,69 @@
-import { fileNameError } from "../../base/mod.ts";
-import { FileError, type FileHandle, type Files, type HttpClientResponse, type StreamedBody } from "../../ports/mod.ts";
+import { fileNameError, joinBytes } from "../../base/mod.ts";
+import {
+  FileError,
+  type Files,
+  type HttpClientResponse,
+  type Output,
+  type Outputs,
+  type StreamedBody,
+} from "../../ports/mod.ts";
+import { declaredBytes } from "../../storage/work/mod.ts";
 
 const chunkBytes = 256 * 1024;
+/** How much of each end of a download is kept to tell whether it is complete. This is the size of SQLite's header. */
+const edgeBytes = 100;
 
 /** The parts of a session that writing a file needs. */
 interface Disk {
-  readonly files: Files;
-  readonly environment: { readonly os: string };
+  readonly environment: { readonly os: string; readonly outputs: Outputs };
 }
 
-/** Empties a file, or creates it. Throws FileError. */
-export function openOutput({ files, environment }: Disk, path: string): FileHandle {
+/** Throws FileError. */
+export function openOutput({ environment }: Disk, path: string, how: "overwrite" | "replace"): Output {
   const fault = fileNameError(path, environment.os);
   if (fault !== null) throw new FileError("EINVAL", fault);
-  const file = files.open(path, "create-shared");
-  file.truncate(0);
-  return file;
+  return environment.outputs[how](path);
 }
 
-/** Writes a backup to a file. Throws FileError. */
-export async function saveBody(disk: Disk, path: string, { body }: HttpClientResponse): Promise<void> {
-  const file = openOutput(disk, path);
+/** Writes the whole contents of an output, and closes it. Throws FileError. */
+export function saveText(output: Output, text: string): void {
   try {
-    let position = 0;
-    const reader = body.getReader();
-    for (let next = await reader.read(); !next.done; next = await reader.read()) {
-      file.writeAt(next.value, position);
-      position += next.value.length;
-    }
+    output.append(new TextEncoder().encode(text));
+    output.finish();
   } finally {
-    file.close();
+    output.close();
+  }
+}
+
+const latin1 = (bytes: Uint8Array): string => new TextDecoder("latin1").decode(bytes);
+export const isSqlite = (head: Uint8Array): boolean => latin1(head).startsWith("SQLite format 3\0");
+
+/** A proxy that speaks HTTP/1.0 passes a broken response on as a complete one, so only the contents can tell. */
+function isCutOff(head: Uint8Array, tail: Uint8Array, sizeBytes: number): boolean {
+  if (!isSqlite(head))
+    return latin1(head).includes("BEGIN TRANSACTION;") && !latin1(tail).trimEnd().endsWith("COMMIT;");
+  if (head.length < edgeBytes) return true;
+  const wholeBytes = declaredBytes(head);
+  return Number.isFinite(wholeBytes) && sizeBytes < wholeBytes;
+}
+
+/** Writes a backup or a dump to an output, and closes it. Throws FileError. */
+export async function saveBody(output: Output, { body }: HttpClientResponse): Promise<void> {
+  try {
+    let head: Uint8Array = new Uint8Array(0);
+    let tail = head;
+    let sizeBytes = 0;
+    for await (const chunk of body) {
+      output.append(chunk);
+      head = joinBytes([head, chunk.slice(0, edgeBytes - head.length)]);
+      tail = joinBytes([tail, chunk.slice(-edgeBytes)]).subarray(-edgeBytes);
+      sizeBytes += chunk.length;
+    }
+    if (isCutOff(head, tail, sizeBytes))
+      throw new FileError("EIO", `the download broke off after ${sizeBytes} bytes; try again`);
+    output.finish();
+  } finally {
+    output.close();
   }
 }
 

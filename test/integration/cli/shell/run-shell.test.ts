@@ -13,7 +13,7 @@ afterAll(() => db.close().finally(() => rmSync(dir, { recursive: true })));
 await db.exec(`CREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, x); CREATE INDEX by_name ON pet(name);
   INSERT INTO pet VALUES(1, 'Rex | it''s', 2.0), (20, '=日本', NULL); CREATE VIEW person AS SELECT 1; CREATE TABLE log(a)`);
 
-const clientOf = (node: typeof db): Pick<HttpClient, "request"> => ({
+const clientOf = (node: Pick<typeof db, "fetch">): Pick<HttpClient, "request"> => ({
   async request({ method, url, headers, body }) {
     const sent = body === null || body instanceof Uint8Array ? body : body.stream;
     const response = await node.fetch(url, { method, headers, body: sent, duplex: "half" } as RequestInit);
@@ -23,7 +23,7 @@ const clientOf = (node: typeof db): Pick<HttpClient, "request"> => ({
 });
 
 interface Start {
-  readonly node?: typeof db;
+  readonly node?: Pick<typeof db, "fetch">;
   readonly input?: readonly string[];
   readonly program?: Program;
   /** Makes the shell interactive, in a terminal of this size. */
@@ -435,4 +435,29 @@ test("ATTACH in the shell lasts for one transaction, and the shell explains this
 test("the shell says why a backup was refused", async () => {
   const { error } = await run([`.backup ${join(dir, "refused.db")}`], { node: db.database("missing") });
   expect(error).toMatch(/server responded with: 404.*no such database/);
+});
+
+test.each([
+  [".backup", "error"],
+  [".backup", "close"],
+  [".dump", "error"],
+  [".dump", "close"],
+] as const)("%s keeps the old file if a truncated response ends with %s", async (command, ending) => {
+  const file = join(dir, "nightly");
+  writeFileSync(file, "old");
+  const fetch: typeof db.fetch = async (url, init) => {
+    const response = await db.fetch(url, init);
+    if (!String(url).includes("db/backup")) return response;
+    const part = new Uint8Array(await response.arrayBuffer()).subarray(0, -20);
+    return new Response(new ReadableStream({ start: (body) => body.enqueue(part), pull: (body) => body[ending]() }));
+  };
+  expect(await run([`${command} ${file}`], { node: { fetch } })).toMatchObject({ code: 1, out: "" });
+  expect(readFileSync(file, "utf8")).toBe("old");
+});
+
+test(".once keeps the old file if the query fails", async () => {
+  const file = join(dir, "report.csv");
+  writeFileSync(file, "old");
+  expect((await run([`.once ${file}`, "SELECT no"])).code).toBe(1);
+  expect(readFileSync(file, "utf8")).toBe("old");
 });

@@ -4,6 +4,7 @@ import { Completion } from "../../../../src/core/cli/shell/completion.ts";
 import { Session } from "../../../../src/core/cli/shell/session.ts";
 import { readShellOptions } from "../../../../src/core/cli/shell/shell-options.ts";
 import { oneLine } from "../../../../src/core/cli/shell/statement-text.ts";
+import { outputsOf } from "../../../../src/runtime/shared/outputs.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 
 /** A shell whose node has the tables `foo(id, name)` and `my täble(näme)`. */
@@ -36,6 +37,7 @@ function completionOf(os = "linux", isRqlite = true): Completion {
   return new Completion(
     new Session(client, files, {
       os,
+      outputs: outputsOf(files),
       isRqlite,
       bails: false,
       exports: false,

@@ -1,0 +1,310 @@
+/**
+ * The port `Outputs`. A download may break off, so it goes to a draft, and the user's file is touched only once the draft is complete and
+ * synced. The draft is then renamed, which is atomic. Where a rename is impossible (a read-only directory, a mount point) or would lose
+ * something (hard links, the owner), the draft is copied into the file instead, and is kept if that copy fails halfway.
+ */
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, isAbsolute } from "node:path";
+import process from "node:process";
+import { codeOf, messageOf } from "../../core/base/mod.ts";
+import {
+  type DatabaseOutput,
+  databaseCompanions,
+  FileError,
+  type FileHandle,
+  type Files,
+  type Output,
+  type Outputs,
+} from "../../core/ports/mod.ts";
+import { sleep } from "./clock.ts";
+import { attempt, privateFileMode, sharedFileMode } from "./files.ts";
+
+const isWindows = process.platform === "win32";
+const copyBytes = 256 * 1024;
+const linksMax = 40;
+/** A draft's name begins with this many characters of the file's, so that it fits into 255 bytes. */
+const nameCharsMax = 50;
+/** How a system refuses an operation, as opposed to failing at it. */
+const refusals = ["EACCES", "EPERM", "EROFS", "EBUSY", "EXDEV", "EINVAL", "ENOTSUP", "ENOSYS"];
+const absences = ["ENOENT", "ENAMETOOLONG"];
+/** Such a path stands for a file that is already open, whose holder would not see a replacement. */
+const descriptorPath = /^\/(?:dev|proc\/[^/]+)\/fd\/\d+$/;
+
+/** Returns null if the call fails with one of these codes. */
+function unless<T>(codes: readonly string[], call: () => T): T | null {
+  try {
+    return attempt(call);
+  } catch (error) {
+    if (codes.includes(codeOf(error))) return null;
+    throw error;
+  }
+}
+
+const isAllowed = (call: () => void): boolean => unless(refusals, call) !== null;
+const entryAt = (path: string): fs.Stats | null => unless(absences, () => fs.lstatSync(path));
+
+function targetOf(path: string): string {
+  let target = path;
+  for (let links = 0; !descriptorPath.test(target) && entryAt(target)?.isSymbolicLink(); links++) {
+    if (links === linksMax) throw new FileError("ELOOP", `${path} has too many levels of symbolic links`);
+    const next = attempt(() => fs.readlinkSync(target));
+    // Normalizing `..` would be wrong in a directory that is itself a link.
+    target = isAbsolute(next) ? next : `${dirname(target)}/${next}`;
+  }
+  return target;
+}
+
+interface Destination {
+  readonly path: string;
+  /** Null for a new file. */
+  readonly stats: fs.Stats | null;
+  /** The descriptor of the standard output or error if the path names it. Reopening would lose its position, and fails for a socket. */
+  readonly inherited: number | null;
+  /** Whether it has no contents to protect. */
+  readonly isStream: boolean;
+}
+
+function destinationOf(name: string): Destination {
+  const path = targetOf(name);
+  const stats = unless(["ENOENT"], () => fs.statSync(path));
+  const inherited = descriptorPath.test(path) && /\/[12]$/.test(path) ? Number(basename(path)) : null;
+  return {
+    path,
+    stats,
+    inherited,
+    isStream: inherited !== null || (stats !== null && !stats.isFile() && !stats.isDirectory()),
+  };
+}
+
+class DirectOutput implements Output {
+  readonly isStdout: boolean;
+  readonly #descriptor: number;
+  readonly #isInherited: boolean;
+
+  constructor({ path, inherited }: Destination) {
+    this.isStdout = inherited === 1;
+    this.#isInherited = inherited !== null;
+    this.#descriptor = inherited ?? attempt(() => fs.openSync(path, "w", sharedFileMode));
+  }
+
+  append(bytes: Uint8Array): void {
+    for (let count = 0; count < bytes.length; ) {
+      const more = unless(["EAGAIN"], () => fs.writeSync(this.#descriptor, bytes.subarray(count)));
+      if (more === null) sleep(1);
+      else count += more;
+    }
+  }
+
+  finish(): void {
+    const stats = attempt(() => fs.fstatSync(this.#descriptor));
+    if (stats.isFile() || stats.isBlockDevice()) unless(refusals, () => fs.fdatasyncSync(this.#descriptor));
+  }
+
+  close(): void {
+    if (!this.#isInherited) attempt(() => fs.closeSync(this.#descriptor));
+  }
+}
+
+/** Runs `cleanUp` before a signal ends the process. Returns a function that cancels this. */
+function beforeFatalSignal(cleanUp: () => void): () => void {
+  const signals = ["SIGINT", "SIGTERM"] as const;
+  const cancel = (): void => {
+    for (const { signal, listener } of listeners) process.off(signal, listener);
+  };
+  const listeners = signals.map((signal) => ({
+    signal,
+    listener(): void {
+      cancel();
+      cleanUp();
+      if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+    },
+  }));
+  for (const { signal, listener } of listeners) process.on(signal, listener);
+  // A signal that arrived during a blocking call is delivered only in the event loop's next turn.
+  return () => void setImmediate(() => setImmediate(cancel));
+}
+
+type DraftKind = "file" | "database" | "scratch";
+
+const draftName = (path: string): string =>
+  `${[...basename(path)].slice(0, nameCharsMax).join("")}.${crypto.randomUUID().slice(0, 8)}.tmp`;
+
+/** Creates an empty draft beside its file. Only the draft of an existing file may be in the temporary directory instead. */
+function createDraft(
+  { path, stats, isStream }: Destination,
+  kind: DraftKind,
+): { readonly path: string; readonly isBeside: boolean } {
+  const name = draftName(path);
+  const mode = stats === null && kind !== "scratch" ? sharedFileMode : privateFileMode;
+  const create = (dir: string, isBeside: boolean): ReturnType<typeof createDraft> => {
+    attempt(() => fs.closeSync(fs.openSync(`${dir}/${name}`, "wx", mode)));
+    return { path: `${dir}/${name}`, isBeside };
+  };
+  try {
+    if (!isStream && !descriptorPath.test(path)) return create(dirname(path), true);
+  } catch (error) {
+    if (stats === null || !refusals.includes(codeOf(error)))
+      throw new FileError(
+        codeOf(error),
+        messageOf(error).replace(`${dirname(path)}/${name}`, () => path),
+      );
+  }
+  return create(tmpdir(), false);
+}
+
+class Draft implements DatabaseOutput {
+  readonly isStdout: boolean;
+  readonly handle: FileHandle;
+  readonly #files: Files;
+  readonly #destination: Destination;
+  readonly #kind: DraftKind;
+  readonly #path: string;
+  readonly #isBeside: boolean;
+  readonly #cancelCleanUp: (() => void) | null;
+  /** Whether the destination is partly overwritten. */
+  #isOnlyCopy = false;
+
+  constructor(files: Files, destination: Destination, kind: DraftKind) {
+    const { path, isBeside } = createDraft(destination, kind);
+    this.isStdout = destination.inherited === 1;
+    this.#files = files;
+    this.#destination = destination;
+    this.#kind = kind;
+    this.#path = path;
+    this.#isBeside = isBeside;
+    this.handle = files.open(path, "write");
+    // A restore handles signals itself.
+    this.#cancelCleanUp = kind === "file" ? beforeFatalSignal(() => this.#discard()) : null;
+  }
+
+  append(bytes: Uint8Array): void {
+    this.handle.writeAt(bytes, this.handle.sizeBytes());
+  }
+
+  finish(): void {
+    if (this.#destination.isStream) this.#copyToStream();
+    else this.#replaceFile();
+  }
+
+  close(): void {
+    this.#cancelCleanUp?.();
+    this.handle.close();
+    this.#discard();
+  }
+
+  #discard(): void {
+    if (!this.#isOnlyCopy) this.#files.remove(this.#path);
+  }
+
+  /**
+   * Moves an old database's WAL and journal aside first, because SQLite would apply them to the new file. After a failure they are moved
+   * back, because the old database is incomplete without them.
+   */
+  #replaceFile(): void {
+    const files = this.#files;
+    const { path } = this.#destination;
+    const aside = `${dirname(path)}/${basename(this.#path)}`;
+    const companions = this.#kind === "database" ? databaseCompanions.filter((ending) => entryAt(path + ending)) : [];
+    const mayRename = this.#isBeside && this.#takeIdentity();
+    this.handle.dataSync();
+    const moved: string[] = [];
+    try {
+      for (const ending of companions) {
+        files.rename(path + ending, aside + ending);
+        moved.push(ending);
+      }
+      if (!mayRename || !this.#rename()) this.#copyInPlace();
+    } catch (error) {
+      if (this.#isOnlyCopy)
+        throw new FileError(
+          codeOf(error),
+          `${messageOf(error)}; ${path} is incomplete, but ${this.#path} has the whole download`,
+        );
+      for (const ending of moved) files.rename(aside + ending, path + ending);
+      throw error;
+    }
+    // A directory that the user may not list can't be synced.
+    if (this.#isBeside) unless(refusals, () => files.syncDir(dirname(path)));
+    for (const ending of moved) files.remove(aside + ending);
+  }
+
+  /** Gives the draft the old file's owner and mode. Returns whether the draft may take its place. */
+  #takeIdentity(): boolean {
+    const { stats } = this.#destination;
+    if (stats === null) return true;
+    // Descriptors keep another user of the directory from redirecting these calls with a link.
+    const draft = attempt(() => fs.openSync(this.#path, fs.constants.O_RDWR | fs.constants.O_NOFOLLOW));
+    try {
+      const hasOwner = isWindows || isAllowed(() => fs.fchownSync(draft, stats.uid, stats.gid));
+      const hasMode = isWindows || isAllowed(() => fs.fchmodSync(draft, stats.mode & 0o777));
+      return this.#kind === "database" || (hasOwner && hasMode && stats.nlink <= 1);
+    } finally {
+      fs.closeSync(draft);
+    }
+  }
+
+  /** Returns false if the file has to be overwritten instead. On Windows, a refusal means that a program has the database open. */
+  #rename(): boolean {
+    const { path, stats } = this.#destination;
+    const mayCopy = stats !== null && !(isWindows && this.#kind === "database");
+    return unless(mayCopy ? refusals : [], () => this.#files.rename(this.#path, path)) !== null;
+  }
+
+  #copyInPlace(): void {
+    const file = this.#files.open(this.#destination.path, "write");
+    const write = (bytes: Uint8Array, position: number): void => file.writeAt(bytes, position);
+    try {
+      const oldBytes = file.sizeBytes();
+      const newBytes = this.handle.sizeBytes();
+      try {
+        // The file grows first, so that a full disk shows while the old contents are still whole.
+        this.#copy(oldBytes, newBytes, write);
+      } catch (error) {
+        file.truncate(oldBytes);
+        throw error;
+      }
+      this.#isOnlyCopy = true;
+      this.#copy(0, Math.min(oldBytes, newBytes), write);
+      file.truncate(newBytes);
+      file.dataSync();
+      this.#isOnlyCopy = false;
+    } finally {
+      file.close();
+    }
+  }
+
+  #copyToStream(): void {
+    const stream = new DirectOutput(this.#destination);
+    try {
+      this.#copy(0, this.handle.sizeBytes(), (bytes) => stream.append(bytes));
+      stream.finish();
+    } finally {
+      stream.close();
+    }
+  }
+
+  #copy(from: number, to: number, write: (bytes: Uint8Array, position: number) => void): void {
+    const buffer = new Uint8Array(copyBytes);
+    for (let position = from; position < to; position += copyBytes)
+      write(buffer.subarray(0, this.handle.readAt(buffer.subarray(0, to - position), position)), position);
+  }
+}
+
+export const outputsOf = (files: Files): Outputs => ({
+  targetOf,
+  overwrite: (path) => new DirectOutput(destinationOf(path)),
+  replace(path) {
+    const destination = destinationOf(path);
+    if (destination.isStream) return new DirectOutput(destination);
+    if (destination.stats === null) return new Draft(files, destination, "file");
+    // A rename would ignore that the file is read-only.
+    files.open(path, "write").close();
+    // In a container, the file may be the only writable place.
+    return (
+      unless([...refusals, "ENOENT"], () => new Draft(files, destination, "file")) ?? new DirectOutput(destination)
+    );
+  },
+  replaceDatabase: (path) => new Draft(files, destinationOf(path), "database"),
+  scratch: (path) => new Draft(files, destinationOf(path), "scratch"),
+});

@@ -1,0 +1,121 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { saveText } from "../../../src/core/cli/shell/shell-files.ts";
+import { FileError } from "../../../src/core/ports/mod.ts";
+import { files, PosixFiles } from "../../../src/runtime/shared/files.ts";
+import { outputsOf } from "../../../src/runtime/shared/outputs.ts";
+
+const outputs = outputsOf(files);
+const isRoot = process.getuid?.() === 0;
+const nobody = 65_534;
+const textOf = (path: string): string => fs.readFileSync(path, "utf8");
+const failing = (code: string) => (): never => {
+  throw new FileError(code, code);
+};
+
+function oldFile(name = "file") {
+  const dir = fs.mkdtempSync(join(tmpdir(), "quolite-"));
+  onTestFinished(() => {
+    fs.chmodSync(dir, 0o700);
+    fs.rmSync(dir, { recursive: true });
+  });
+  const path = join(dir, name);
+  fs.writeFileSync(path, "old");
+  return { dir, path };
+}
+
+/** Writes "new" to an output in a process without root's rights, and then runs `ending`. */
+function inProcess(path: string, ending = "output.finish(); output.close()", env = {}) {
+  const shared = new URL("../../../src/runtime/shared", import.meta.url);
+  const code = `import { files } from "${shared}/files.ts"; import { outputsOf } from "${shared}/outputs.ts";
+    if (${isRoot}) process.setuid(${nobody});
+    const output = outputsOf(files).replace(process.argv[1]); output.append(Buffer.from("new")); ${ending}`;
+  return spawnSync(process.execPath, ["--input-type=module", "-e", code, path], { encoding: "utf8", env });
+}
+
+describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"] as const)("%s", (how) => {
+  test("an unfinished output changes nothing, and a finished one keeps the mode and owner, also with the longest name", () => {
+    const { dir, path } = oldFile("語".repeat(85));
+    fs.chmodSync(path, 0o660);
+    if (isRoot) fs.chownSync(path, nobody, nobody);
+    const { mode, uid, gid } = fs.statSync(path);
+    const output = outputs[how](path);
+    output.append(Buffer.from("half"));
+    output.close();
+    expect(textOf(path)).toBe("old");
+    saveText(outputs[how](path), "new");
+    expect(textOf(path)).toBe("new");
+    expect(fs.statSync(path)).toMatchObject({ mode, uid, gid });
+    expect(fs.readdirSync(dir)).toHaveLength(1);
+  });
+
+  test("the contents are synced before the rename, and the directory after it", () => {
+    const { path } = oldFile();
+    const seen: string[] = [];
+    const note = (): void => void seen.push(textOf(path));
+    saveText(outputsOf(new PosixFiles({ ...fs, fdatasyncSync: note, fsyncSync: note }))[how](path), "new");
+    expect(seen).toEqual(["old", "new"]);
+  });
+
+  test.each(["file", "missing"])("a symbolic link to the name %s is followed", (target) => {
+    const { dir } = oldFile();
+    fs.symlinkSync(target, join(dir, "link"));
+    saveText(outputs[how](join(dir, "link")), "new");
+    expect([fs.readlinkSync(join(dir, "link")), textOf(join(dir, target))]).toEqual([target, "new"]);
+  });
+
+  test("other hard links get a download, but not a restored database", () => {
+    const { path } = oldFile();
+    fs.linkSync(path, `${path}2`);
+    saveText(outputs[how](path), "n");
+    expect([textOf(path), textOf(`${path}2`)]).toEqual(["n", how === "replace" ? "n" : "old"]);
+  });
+
+  test("a named pipe receives the contents", () => {
+    const pipe = join(oldFile().dir, "pipe");
+    execFileSync("mkfifo", [pipe]);
+    const reader = fs.openSync(pipe, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
+    onTestFinished(() => fs.closeSync(reader));
+    saveText(outputs[how](pipe), "new");
+    expect(fs.readFileSync(reader, "utf8")).toBe("new");
+  });
+
+  test("a mount point is overwritten, and the draft is kept if that fails", () => {
+    const { dir, path } = oldFile();
+    const mounted = { ...fs, renameSync: failing("EBUSY") };
+    saveText(outputsOf(new PosixFiles(mounted))[how](path), "longer");
+    expect([textOf(path), fs.readdirSync(dir)]).toEqual(["longer", ["file"]]);
+    const broken = outputsOf(new PosixFiles({ ...mounted, ftruncateSync: failing("EIO") }));
+    expect(() => saveText(broken[how](path), "new")).toThrow("has the whole download");
+    expect(fs.readdirSync(dir).map((name) => textOf(join(dir, name)))).toContain("new");
+  });
+});
+
+describe.skipIf(process.platform === "win32")("in a process of an ordinary user", () => {
+  test.each([
+    ["a file in a read-only directory is replaced", 0o555, 0o666, {}, "new"],
+    ["a file is written even if there is no place for a draft", 0o555, 0o666, { TMPDIR: "/missing" }, "new"],
+    ["a shared file keeps its owner", 0o777, 0o666, {}, "new"],
+    ["a read-only file is refused", 0o777, 0o444, {}, "old"],
+  ])("%s", (_, dirMode, fileMode, env, text) => {
+    const { dir, path } = oldFile();
+    fs.chmodSync(path, fileMode);
+    fs.chmodSync(dir, dirMode);
+    expect(inProcess(path, undefined, env).stderr).toMatch(text === "old" ? /EACCES/ : /^$/);
+    expect([textOf(path), fs.statSync(path).uid, fs.readdirSync(dir)]).toEqual([text, process.getuid?.(), ["file"]]);
+  });
+
+  test("/dev/stdout is written directly", () => {
+    expect(inProcess("/dev/stdout", "output.close(); console.log(output.isStdout)").stdout).toBe("newtrue\n");
+  });
+
+  test("Ctrl-C removes the draft, and still ends the process", () => {
+    const { dir, path } = oldFile();
+    for (const own of [dir, path]) fs.chmodSync(own, 0o777);
+    const { signal } = inProcess(path, 'process.kill(process.pid, "SIGINT"); setTimeout(() => {}, 20_000)');
+    expect([signal, textOf(path), fs.readdirSync(dir)]).toEqual(["SIGINT", "old", ["file"]]);
+  });
+});
