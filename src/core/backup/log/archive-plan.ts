@@ -79,7 +79,7 @@ export class ArchivePlan {
   #needsSnapshot: boolean;
   #hasBegun = false;
 
-  /** `files` is the whole replica, and `nowMs` a Unix time. `isBroken` means that the newest snapshot has another page size than later files. */
+  /** `files` is the whole replica, and `nowMs` a Unix time. `isBroken` means that its files are damaged or differ in their page size. */
   constructor(files: readonly ReplicaFile[], isBroken: boolean, snapshotIntervalMs: number, nowMs: number) {
     const snapshot = newestOf(files, snapshotLevel);
     const newest = newestOf(files)?.last ?? 0;

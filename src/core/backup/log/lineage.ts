@@ -71,7 +71,8 @@ export class Lineage {
   #conflictWith({ index, checksum }: BackedUpState): string | null {
     const history = this.#history;
     if (history.since(checksum) !== null) return null;
-    const cause = "Either this is a copy of a data directory, or such a copy has written there";
+    const cause =
+      "Either its disk has lost writes, as in a power failure, or this is a copy of a data directory, or such a copy has written there";
     if (index > history.newest.index)
       return `this cluster is behind the backup, which has entry ${index} while the last change here is entry ${history.newest.index}. ${cause}`;
     // A backup from before the history is normal after an outage of the store.

@@ -338,13 +338,16 @@ export class LogShipper {
   }
 
   /** Starts the shipping session, which receives every committed entry from now on. */
-  #begin({ files, newest, isBroken, needsReencryption }: OwnedReplica): ShippingSession {
+  #begin({ files, newest, isBroken, needsReencryption, damaged }: OwnedReplica): ShippingSession {
     const { history } = this.#lineage;
-    // Files are never overwritten, so a snapshot for new keys needs a new state.
-    const canBuildOn = newest?.entry != null && newest.pageSize === history.newest.pageSize && !needsReencryption;
+    const isDamaged = damaged.length > 0;
+    if (isDamaged) this.#report.foundDamage(damaged.map(({ key }) => key));
+    // Files are never overwritten, so a snapshot for new keys or after damage needs a new state.
+    const canBuildOn =
+      newest?.entry != null && newest.pageSize === history.newest.pageSize && !needsReencryption && !isDamaged;
     const changed = (canBuildOn ? history.since(newest.entry.checksum) : null) ?? allPages();
     const { retentionMs, fineRetentionMs, snapshotIntervalMs } = this.#options;
-    const plan = new ArchivePlan(files, isBroken, snapshotIntervalMs, this.#time.timeMs());
+    const plan = new ArchivePlan(files, isBroken || isDamaged, snapshotIntervalMs, this.#time.timeMs());
     this.#lineage.continued();
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
@@ -365,7 +368,7 @@ export class LogShipper {
         snapshotIntervalMs,
         signal: this.#closing.signal,
       },
-      { newest, changed, isFresh: changed.isAll, plan },
+      { newest, changed, isFresh: changed.isAll, plan, damaged },
     );
     return this.#session;
   }
@@ -411,13 +414,15 @@ export class LogShipper {
 
   /** The `replication` section of `/status`. */
   get status(): PlainObject {
-    const { fault, failures } = this.#report;
+    const { failures, damagedFiles } = this.#report;
+    const fault = this.#report.fault ?? (this.#session?.isRepairing ? this.#report.damage : null);
     const newest = this.#session?.newest ?? null;
     return {
       url: this.#replica.name,
       shipping: this.#session !== null,
       failures,
       ...(fault === null ? {} : { error: fault }),
+      ...(damagedFiles === 0 ? {} : { damaged_files: damagedFiles }),
       ...(newest === null ? {} : { last_txid: newest.last, last_time: goTime(newest.timeMs) }),
       ...(this.#lacksSinceMs === null ? {} : { lacks_since: goTime(this.#lacksSinceMs) }),
       ...(this.#time.warning === null ? {} : { clock_warning: this.#time.warning }),

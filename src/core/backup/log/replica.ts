@@ -1,5 +1,5 @@
 import { joinBytes, type Outcome } from "../../base/mod.ts";
-import { type Clock, unlessAborted } from "../../ports/mod.ts";
+import { type Clock, FileError, unlessAborted } from "../../ports/mod.ts";
 import {
   encodeLtxHeader,
   type LtxHeader,
@@ -68,6 +68,10 @@ export type Presence = "running" | "quiet" | "stopped";
 
 class DamagedFileError extends Error {}
 
+/** Whether an error is about one file's contents, as when a file system finds a wrong checksum, rather than about the store. */
+export const isUnreadable = (error: unknown): boolean =>
+  error instanceof DamagedFileError || (error instanceof FileError && error.code === "EIO");
+
 /** Waits for a write that shipping can do without. Returns false if the store refuses it. */
 async function isAccepted(write: Promise<unknown>): Promise<boolean> {
   try {
@@ -86,6 +90,7 @@ type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
 export class BackupReplica {
   readonly name: string;
   readonly chargesRequests: boolean;
+  readonly mayLoseWrites: boolean;
   readonly #place: ReplicaPlace;
   readonly #recipients: Recipients | null;
   /** Monotonic time until which the bucket is taken to refuse reads. */
@@ -96,6 +101,7 @@ export class BackupReplica {
     this.#recipients = recipients;
     this.name = place.name;
     this.chargesRequests = place.store.chargesRequests === true;
+    this.mayLoseWrites = place.store.mayLoseWrites === true;
     this.#place = place;
   }
 
@@ -186,8 +192,10 @@ export class BackupReplica {
   }
 
   /** Replaces the IDs in `before`. Does nothing if there were none and another node has just set them. */
-  setOwner(owner: ReplicaOwner, before: ReplicaOwner, signal: AbortSignal): Promise<void> {
-    const ifAbsent = before.clusterId === null && before.successorId === null;
+  async setOwner(owner: ReplicaOwner, before: ReplicaOwner, signal: AbortSignal): Promise<void> {
+    const found = this.mayLoseWrites ? await this.#readLines(ownerFile, signal) : [];
+    const isBlank = found.length === 1 && found[0] === "";
+    const ifAbsent = before.clusterId === null && before.successorId === null && !isBlank;
     const lines = [owner.clusterId ?? "", owner.successorId ?? "", owner.inheritedTxid];
     if (owner.shared !== null) lines.push(owner.shared.txid, String(owner.shared.checksum));
     return this.#writeLines(ownerFile, lines, ifAbsent, signal);
@@ -230,11 +238,16 @@ export class BackupReplica {
   }
 
   /** Resolves to null if the file is missing or its header is damaged. */
-  intactHeader(file: FilePlace, signal: AbortSignal): Promise<LtxHeader | null> {
+  intactHeader(file: FilePlace, signal: AbortSignal): Promise<StoredHeader | null> {
     return this.header(file, signal).catch((error: unknown) => {
-      if (error instanceof DamagedFileError) return null;
+      if (isUnreadable(error)) return null;
       throw error;
     });
+  }
+
+  /** Resolves to null if there is no such file. */
+  contents({ key }: ReplicaFile, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null> {
+    return this.#place.store.get(key, null, signal);
   }
 
   /** Tells whether any of these files is encrypted differently than new ones are. Throws if new ones would be plaintext. */
@@ -277,10 +290,11 @@ export class BackupReplica {
     );
   }
 
+  /** A missing file has no lines, and one that a power failure has zeroed has a single empty line. */
   async #readLines(name: string, signal: AbortSignal): Promise<readonly string[]> {
     const { store, layout } = this.#place;
     const body = await store.get(layout.ownKey(name), null, signal);
-    return body === null ? [] : (await new Response(body).text()).split("\n");
+    return body === null ? [] : (await new Response(body).text()).replaceAll("\0", "").split("\n");
   }
 
   async #writeLines(

@@ -10,6 +10,9 @@ export class ShippingReport {
   /** Files and bytes that were stored, by level. */
   readonly stored = new Map<number, { files: number; bytes: number }>();
   failures = 0;
+  /** The number of files in the last finding of damage, and its description. */
+  damagedFiles = 0;
+  damage: string | null = null;
   /** Null while shipping works. */
   #failing: { readonly sinceMs: number; loggedMs: number; reason: string } | null = null;
   readonly #name: string;
@@ -62,6 +65,14 @@ export class ShippingReport {
   taskFailed(action: string, error: unknown): void {
     this.failures++;
     this.say(`failed to ${action} in ${this.#name}, trying again: ${messageOf(error)}`);
+  }
+
+  foundDamage(keys: readonly string[]): void {
+    const subject = keys.length === 1 ? `${keys[0]} is` : `${keys[0]} and ${keys.length - 1} more are`;
+    this.failures++;
+    this.damagedFiles = keys.length;
+    this.damage = `the file ${subject} damaged, so restores may fail until a new snapshot is uploaded`;
+    this.say(`${this.#name}: ${this.damage}`);
   }
 
   worked(): void {

@@ -5,6 +5,7 @@ import { type LtxHeader, txid } from "../../storage/ltx/mod.ts";
 import type { ArchivePlan, ArchiveTask } from "./archive-plan.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { type FilePacker, fileBody } from "./file-body.ts";
+import type { DamagedFile } from "./file-check.ts";
 import { allPages, PageSet } from "./page-set.ts";
 import { changesLevel, isRestorable, newestOf, snapshotLevel } from "./replica-files.ts";
 import { Retention, type RetentionParts } from "./retention.ts";
@@ -28,6 +29,8 @@ interface ShippingStart {
   /** Whether all pages must be shipped, because the next state can't build on the backup replica. */
   readonly isFresh: boolean;
   readonly plan: ArchivePlan;
+  /** They stay until a snapshot has replaced them, so that their TXIDs are not reused and a restart finds them again. */
+  readonly damaged: readonly DamagedFile[];
 }
 
 /** Whether a file is put off as "undated" if the comparison of clocks fails. */
@@ -51,17 +54,19 @@ export class ShippingSession {
   #newest: LtxHeader | null;
   #changed: PageSet;
   #isFresh: boolean;
+  #damaged: readonly DamagedFile[];
   /** Bytes of the pages that were committed so far. */
   #committedBytes = 0;
   #archiving: Promise<void> | null = null;
   #archiveFromMs = 0;
 
-  constructor(parts: ShippingSessionParts, { newest, changed, isFresh, plan }: ShippingStart) {
+  constructor(parts: ShippingSessionParts, { newest, changed, isFresh, plan, damaged }: ShippingStart) {
     this.#parts = parts;
     this.#newest = newest;
     this.#changed = changed;
     this.#isFresh = isFresh;
     this.#plan = plan;
+    this.#damaged = damaged;
     this.#retention = new Retention(parts, newest?.last ?? 0);
   }
 
@@ -73,6 +78,11 @@ export class ShippingSession {
   /** Whether the replica has everything that is committed. */
   get isComplete(): boolean {
     return this.#changed.isEmpty;
+  }
+
+  /** Whether damaged files have yet to be replaced by a snapshot. */
+  get isRepairing(): boolean {
+    return this.#damaged.length > 0;
   }
 
   committed({ pages, pageSize, pageCount }: CommittedEntry): void {
@@ -125,6 +135,7 @@ export class ShippingSession {
 
   /** Lists the replica to find out whether its newest state can be restored. "pending" means that this session is still adding files. */
   async check(): Promise<"restorable" | "pending" | "damaged"> {
+    if (this.isRepairing) return "pending";
     const { time, replica, signal } = this.#parts;
     // A listing is not atomic, so it may also miss files while a task replaces them.
     const isChanging = this.#archiving !== null || this.#plan.next(time.timeMs())?.type === "snapshot";
@@ -181,7 +192,7 @@ export class ShippingSession {
     if (isFresh && !report.isFailing)
       report.say(`shipping the whole database (${friendlySize(pageSize * pageCount)}) to ${replica.name}`);
     try {
-      const next = txid((before?.last ?? 0) + 1);
+      const next = txid(Math.max(before?.last ?? 0, newestOf(this.#damaged)?.last ?? 0) + 1);
       const header: LtxHeader = {
         first: next,
         last: next,
@@ -265,6 +276,15 @@ export class ShippingSession {
     this.#plan.learned(task, await replica.changedPages(task.range, signal));
   }
 
+  /** Called after a task, because the first one of a session that repairs is the snapshot. */
+  async #endRepair(): Promise<void> {
+    const { replica, report, signal } = this.#parts;
+    const useless = this.#damaged.filter(({ isProven }) => isProven);
+    this.#damaged = [];
+    report.say(`${replica.name} can be restored again, except to restore points that needed a damaged file`);
+    await replica.remove(useless, signal);
+  }
+
   /** Stores a file for the state of `newest`, which is the snapshot's state, and removes the files that it supersedes. */
   async #write(task: Exclude<ArchiveTask, { type: "learn" }>, newest: LtxHeader, snapshot: Snapshot): Promise<void> {
     const { time, clusterId, replica, signal } = this.#parts;
@@ -283,6 +303,7 @@ export class ShippingSession {
     // Somebody may have emptied the store, or its directory may no longer be mounted.
     if (owner.clusterId === null) await replica.setOwner({ ...owner, clusterId }, owner, signal);
     else if (owner.clusterId !== clusterId) return;
+    if (this.isRepairing) await this.#endRepair();
     const files = await replica.files(signal);
     if (isRestorable(files)) return replica.remove(await this.#retention.expired(files), signal);
     this.#plan.beginAnew();

@@ -1,9 +1,10 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { CommittedEntry } from "../../service/mod.ts";
 import { type LtxHeader, type Txid, txidText } from "../../storage/ltx/mod.ts";
+import { type DamagedFile, findDamage } from "./file-check.ts";
 import type { Lineage } from "./lineage.ts";
 import type { BackupReplica, Presence, ReplicaOwner, SharedState, StoredHeader } from "./replica.ts";
-import { newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
+import { changesLevel, newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 import type { ClaimState, Need, Succession } from "./succession.ts";
 import { decideTakeover, isFree, type ReplicaFacts } from "./takeover-rules.ts";
 
@@ -35,11 +36,12 @@ interface TakeoverDeps {
 export interface OwnedReplica {
   readonly type: "owned";
   readonly files: readonly ReplicaFile[];
-  /** The header of the newest file, or null if there is none. */
+  /** The header of the newest readable file, or null if there is none. */
   readonly newest: LtxHeader | null;
   /** Whether the newest snapshot has another page size than the files after it. */
   readonly isBroken: boolean;
   readonly needsReencryption: boolean;
+  readonly damaged: readonly DamagedFile[];
 }
 
 type TakeoverOutcome =
@@ -92,6 +94,8 @@ export class Takeover {
   #lastUpload = { txid: 0, atMs: 0 };
   /** The number of uploads when this node made its cluster the owner, or null if it never did. */
   #uploadsWhenAcquired: number | null = null;
+  /** Whether this process has checked the recent files and found no damage. */
+  #isVerified = false;
 
   /** `start` is the database after the restore. */
   constructor(deps: TakeoverDeps, restored: Restored | null, start: Pick<CommittedEntry, "index" | "checksum"> | null) {
@@ -154,13 +158,39 @@ export class Takeover {
     const { clusterId, owner, isOwn } = standing;
     const files = await replica.files(signal);
     const file = newestOf(files);
-    const newest = file === null ? null : await replica.header(file, signal);
-    const mark = isOwn && newest?.last !== owner.inheritedTxid ? (newest?.entry ?? null) : null;
+    const newest = file === null ? null : await this.#newestHeader(file, files, isOwn);
+    const isInherited = (newest?.last ?? 0) <= owner.inheritedTxid && owner.inheritedTxid <= (file?.last ?? 0);
+    const mark = isOwn && !isInherited ? (newest?.entry ?? null) : null;
     const verdict = mark === null ? null : await lineage.check(mark);
     if (verdict?.type === "unsure") return verdict;
     const conflict = verdict?.type === "conflict" ? verdict.reason : null;
     if (isOwn && conflict === null) return this.#continue(clusterId, files, newest);
     return this.#contest(standing, { file, newest, conflict, isOtherGone });
+  }
+
+  /** If the owner's newest file is damaged, an earlier one still shows whether this database is behind the backup. */
+  async #newestHeader(
+    newest: ReplicaFile,
+    files: readonly ReplicaFile[],
+    isOwn: boolean,
+  ): Promise<StoredHeader | null> {
+    const { replica, signal } = this.#deps;
+    if (!isOwn || !replica.mayLoseWrites) return replica.header(newest, signal);
+    const earlier = files.filter((file) => file.level === changesLevel && file !== newest).reverse();
+    for (const file of [newest, ...earlier]) {
+      const header = await replica.intactHeader(file, signal);
+      if (header !== null) return header;
+    }
+    return null;
+  }
+
+  /** `headless` are the files whose headers could not be read, which the check may not get to. */
+  async #damageIn(files: readonly ReplicaFile[], headless: readonly ReplicaFile[]): Promise<readonly DamagedFile[]> {
+    if (!this.#deps.replica.mayLoseWrites || (this.#isVerified && headless.length === 0)) return [];
+    const found = await findDamage(files, this.#deps);
+    const missed = headless.filter((file) => !found.some(({ key }) => key === file.key));
+    this.#isVerified = found.length === 0;
+    return [...found, ...missed.map((file) => ({ ...file, isProven: false }))];
   }
 
   async #continue(
@@ -170,13 +200,20 @@ export class Takeover {
   ): Promise<OwnedReplica> {
     const { replica, succession, signal } = this.#deps;
     const snapshot = newestOf(files, snapshotLevel);
-    const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
+    const snapshotHeader =
+      snapshot &&
+      (await (replica.mayLoseWrites ? replica.intactHeader(snapshot, signal) : replica.header(snapshot, signal)));
     const needsReencryption = replica.needsReencryption([newest, snapshotHeader]);
+    const skipped = files.filter(({ level, last }) => level === changesLevel && last > (newest?.last ?? 0));
+    const damaged = await this.#damageIn(
+      files,
+      snapshot !== null && snapshotHeader === null ? [...skipped, snapshot] : skipped,
+    );
     await succession.own(clusterId);
     this.isSuccessor = false;
     this.#restored = null;
     const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== newest?.pageSize;
-    return { type: "owned", files, newest, isBroken, needsReencryption };
+    return { type: "owned", files, newest, isBroken, needsReencryption, damaged };
   }
 
   /** Tries to get a replica that has no owner, or belongs to another cluster or to a copy of this one. */
@@ -296,7 +333,10 @@ function foreign(owner: string | null, clusterId: string, conflict: string | nul
       type: "waiting",
       reason: `this recovered cluster continues it within about a minute, unless ${writer} is still running`,
     };
-  const ways = "To back up this cluster's data, use another URL, or replace the newest state by -replicate-takeover";
+  const ways =
+    conflict === null
+      ? "To back up this cluster's data, use another URL, or replace the newest state by -replicate-takeover"
+      : "To keep the backup's data, stop all nodes, move their data directories away, and start them with -restore-from and this URL. To keep this cluster's data, stop any other writer, restart with -replicate-takeover, and remove that flag once uploads resume; or use another URL";
   const alive = claim === "refused" ? ", which was still running after this recovery or restore" : "";
   const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${clusterId}`;
   return { type: "blocked", reason: `${reason}. ${ways}` };

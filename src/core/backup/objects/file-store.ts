@@ -20,6 +20,7 @@ const noLinkCodes = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EISDIR"];
 /** A directory with one file per object. The only metadata that it keeps is the time. */
 export class FileStore implements ObjectStore {
   readonly mayShareClock = true;
+  readonly mayLoseWrites = true;
   readonly #files: AsyncFiles;
   readonly #root: string;
   readonly #scratch: ScratchFiles;

@@ -44,6 +44,8 @@ export interface ObjectStore {
   readonly chargesRequests?: boolean;
   /** Whether its dates may come from this machine's own clock. */
   readonly mayShareClock?: boolean;
+  /** Whether a power failure of this machine may damage objects that were already stored. */
+  readonly mayLoseWrites?: boolean;
   /** How far its clock was ahead of this machine's in its last response, or NaN if unknown. Absent for file servers. */
   readonly clockAheadMs?: number;
   /**

@@ -206,7 +206,9 @@ export class ScheduledBackup {
     if (verdict.type === "unsure")
       throw new Error("this node could not confirm that it has the cluster's newest state");
     if (verdict.type === "conflict")
-      throw new Error(`${verdict.reason}. Use another destination, or move the backups that are there away`);
+      throw new Error(
+        `${verdict.reason}. To keep the backup's data, stop all nodes, move their data directories away, and start them with -auto-restore. To keep this cluster's data, use another destination, or move the backups that are there away`,
+      );
   }
 
   /** Throws if another cluster's backup must stay. */
