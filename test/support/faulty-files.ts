@@ -19,6 +19,18 @@ interface Change {
   readonly bytesBefore: Uint8Array;
 }
 
+/** Unit in which a memory card loses writes. */
+const blockBytes = 4096;
+/** A card can lose the writes of this many syncs. */
+const recentSyncsMax = 8;
+
+/** A part of a file that `loseSyncedBlocks` has changed. */
+export interface LostBlock {
+  readonly path: string;
+  readonly position: number;
+  readonly fate: "reverted" | "zeroed";
+}
+
 /** The thread that has opened a file. */
 interface Owner {
   readonly isDead: boolean;
@@ -77,6 +89,17 @@ class Inode {
     }
   }
 
+  /** Takes the write out of the block at `start`, or zeroes the whole block. Returns whether that has changed a byte. */
+  loseBlock({ position, bytes, bytesBefore }: Change, start: number, fate: LostBlock["fate"]): boolean {
+    const from = fate === "zeroed" ? start : Math.max(start, position);
+    const writtenEnd = fate === "zeroed" ? this.size : position + (bytes?.length ?? 0);
+    const part = this.bytes.subarray(from, Math.min(start + blockBytes, writtenEnd, this.size));
+    const before = part.slice();
+    part.fill(0);
+    if (fate === "reverted") part.set(bytesBefore.subarray(from - position, from - position + part.length));
+    return Buffer.compare(before, part) !== 0;
+  }
+
   #note(position: number, bytes: Uint8Array | null, end: number): void {
     const bytesBefore = this.bytes.slice(Math.min(position, this.size), Math.min(this.size, end));
     this.changes.push({ position, bytes, sizeBefore: this.size, bytesBefore });
@@ -119,6 +142,8 @@ export class FaultyFiles implements Files {
   #durableNames = new Map<string, Inode>();
   #nameChanges: NameChange[] = [];
   #dirs = new Set<string>();
+  /** The writes of the latest syncs, newest first. */
+  #recentSyncs: { readonly inode: Inode; readonly changes: readonly Change[] }[] = [];
   #calls = 0;
   /** Number of calls so far that changed the disk. */
   get calls(): number {
@@ -238,6 +263,25 @@ export class FaultyFiles implements Files {
     this.roomBytes = Number.POSITIVE_INFINITY;
   }
 
+  /**
+   * Fails like a cheap memory card, which confirms writes before it has stored them. Call it after `crash`. Each block that the latest
+   * syncs wrote gets its old bytes back, or is zeroed, with the probability `share`. Names and sizes stay.
+   */
+  loseSyncedBlocks(random: () => number, share = 0.3): LostBlock[] {
+    const lost: LostBlock[] = [];
+    const paths = new Map([...this.#names].map(([path, inode]) => [inode, path]));
+    for (const { inode, changes } of this.#recentSyncs.slice(0, 1 + Math.floor(random() * recentSyncsMax))) {
+      const path = paths.get(inode);
+      if (path === undefined) continue;
+      for (const { change, position } of changes.toReversed().flatMap(blocksOf)) {
+        const fate = random() < 0.5 ? "reverted" : "zeroed";
+        if (random() < share && inode.loseBlock(change, position, fate)) lost.push({ path, position, fate });
+      }
+    }
+    this.#recentSyncs = [];
+    return lost;
+  }
+
   /** Returns a copy of the disk as it is seen now, with everything synced. */
   clone(): FaultyFiles {
     const copy = new FaultyFiles();
@@ -317,7 +361,10 @@ export class FaultyFiles implements Files {
     // Ignore zeros: the data written before them is still the newest.
     const telling = inode.changes.filter(({ bytes }) => bytes === null || !isBlank(bytes));
     const from = telling.reduce((least, { position }) => Math.min(least, position), Number.POSITIVE_INFINITY);
-    if (telling.length > 0) inode.lastSyncedFrom = from;
+    if (telling.length > 0) {
+      inode.lastSyncedFrom = from;
+      this.#recentSyncs = [{ inode, changes: telling }, ...this.#recentSyncs.slice(0, recentSyncsMax - 1)];
+    }
     inode.changes = [];
   }
 
@@ -390,6 +437,14 @@ class FaultyHandle implements FileHandle {
   close(): void {
     this.#inode.handles.delete(this);
   }
+}
+
+/** Returns the start of each block that a change has written to. */
+function blocksOf(change: Change): { readonly change: Change; readonly position: number }[] {
+  if (change.bytes === null) return [];
+  const first = Math.floor(change.position / blockBytes);
+  const length = Math.ceil((change.position + change.bytes.length) / blockBytes) - first;
+  return Array.from({ length }, (_, nth) => ({ change, position: (first + nth) * blockBytes }));
 }
 
 function applyName(names: Map<string, Inode>, from: string | null, to: string | null, inode: Inode): void {
