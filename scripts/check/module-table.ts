@@ -76,6 +76,21 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "storage/archive": { modules: ["base", "ports", "storage/log", "storage/rows", "storage/files"] },
   "storage/inspection": { modules: ["base", "ports", "storage/files", "storage/archive"], types: ["storage/log"] },
+  "storage/salvage": {
+    modules: [
+      "base",
+      "ports",
+      "sql/sqlite",
+      "sql/words",
+      "sql/request",
+      "storage/log",
+      "storage/pages",
+      "storage/files",
+      "storage/databases",
+      "storage/inspection",
+      "storage/work",
+    ],
+  },
   "storage/work": {
     modules: ["base", "ports", "sql/results", "sql/request"],
     types: [
@@ -134,6 +149,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "storage/background": {
     modules: [
+      "storage/salvage",
       "storage/databases",
       "base",
       "ports",

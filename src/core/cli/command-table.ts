@@ -55,8 +55,9 @@ export const commands = {
     run: runKey,
   },
   check: {
-    usage: "[DIR]",
+    usage: "[-salvage FILE] [DIR]",
     sentence: "Check the data directory of a stopped node: log, checksums and database.",
+    options: async () => listFlags((await import("./inspect/mod.ts")).checkOptions),
     run: async (ports, args) => (await import("./inspect/mod.ts")).runCheck(ports, args),
   },
   peers: {

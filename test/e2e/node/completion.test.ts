@@ -75,5 +75,6 @@ test("the output of quolite man renders in groff without warnings", (context) =>
   if (output === null) return context.skip("groff is not installed");
   expect(output).toMatch(/^QUOLITE\(1\)/);
   expect(output).not.toMatch(/warning|error:/);
-  for (const part of ["quolite check [DIR]", "-http-addr HOST:PORT", "-H, --host HOST"]) expect(output).toContain(part);
+  for (const part of ["quolite check [-salvage FILE] [DIR]", "-http-addr HOST:PORT", "-H, --host HOST"])
+    expect(output).toContain(part);
 });

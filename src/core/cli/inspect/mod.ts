@@ -1,3 +1,3 @@
 /** cli/inspect: checks the data directory of a stopped node, and lists its cluster. */
-export { runCheck } from "./run-check.ts";
+export { checkOptions, runCheck } from "./run-check.ts";
 export { peersOptions, runPeers } from "./run-peers.ts";

@@ -1,7 +1,13 @@
 import { friendlySize } from "../../base/mod.ts";
+import { string } from "../../config/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import { importDirInspection } from "../../storage/background/mod.ts";
-import { inspectStopped } from "./stopped-dir.ts";
+import { runSalvage } from "./run-salvage.ts";
+import { identityIn, inspectStopped } from "./stopped-dir.ts";
+
+export const checkOptions = {
+  salvage: string("", "FILE", "Write all data that can be saved to this new SQLite file, and report what is missing."),
+};
 
 /**
  * Checks a stopped node's data directory, and changes nothing. Returns the exit code: 0 if the directory is sound, 1 if it is
@@ -9,7 +15,10 @@ import { inspectStopped } from "./stopped-dir.ts";
  */
 export function runCheck(ports: RuntimePorts, args: readonly string[]): Promise<number> {
   const { process: system } = ports;
-  return inspectStopped(ports, { usage: "quolite check [DIR]", flags: {} }, args, async ({ path, identity }) => {
+  const command = { usage: "quolite check [-salvage FILE] [DIR]", flags: checkOptions };
+  return inspectStopped(ports, command, args, async ({ path, values }) => {
+    if (values.salvage !== "") return runSalvage(ports, path, values.salvage);
+    const identity = identityIn(ports, path);
     const say = (text: string): void => void system.writeOut(`${text}\n`);
     const refuse = (reason: string): 1 => {
       say(`verdict: damaged; ${reason}`);

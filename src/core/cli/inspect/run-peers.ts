@@ -4,7 +4,7 @@ import { bool } from "../../config/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import { importDirInspection } from "../../storage/background/mod.ts";
-import { inspectStopped } from "./stopped-dir.ts";
+import { identityIn, inspectStopped } from "./stopped-dir.ts";
 
 export const peersOptions = {
   json: bool(false, "Print the list as raft/peers.json needs it to replace a cluster's members."),
@@ -14,7 +14,8 @@ export const peersOptions = {
 export function runPeers(ports: RuntimePorts, args: readonly string[]): Promise<number> {
   const { process: system } = ports;
   const command = { usage: "quolite peers [-json] [DIR]", flags: peersOptions };
-  return inspectStopped(ports, command, args, async ({ path, identity, values }) => {
+  return inspectStopped(ports, command, args, async ({ path, values }) => {
+    const identity = identityIn(ports, path);
     const members = await membersIn(ports, path, identity);
     if (values.json) system.writeOut(`${JSON.stringify(memberObjects(members), null, 2)}\n`);
     else system.writeOut(tableOf(members, identity));

@@ -5,12 +5,11 @@ import { dirInUse, FileError, type RuntimePorts, tryNodeLock } from "../../ports
 /** The data directory of a node that does not run, and will not start until `unlock`. */
 interface StoppedDir<Flags extends Options> {
   readonly path: string;
-  readonly identity: StoredIdentity;
   readonly values: ParsedFlags<Flags>["values"];
 }
 
 /** The directory can't be inspected. The message is for the user. */
-class RefusalError extends Error {
+export class RefusalError extends Error {
   override readonly name = "RefusalError";
   readonly code: 1 | 2;
   constructor(message: string, code: 1 | 2 = 2) {
@@ -41,9 +40,9 @@ export async function inspectStopped<Flags extends Options>(
     const { rest, values } = parsed.value;
     if (rest.length > 1) throw new RefusalError(`usage: ${usage}`);
     const path = system.resolvePath(rest[0] ?? defaultDir);
-    const identity = identityIn(ports, path);
+    requireDir(ports, path);
     unlock = lock(ports, path);
-    return await inspect({ path, identity, values });
+    return await inspect({ path, values });
   } catch (error) {
     if (!(error instanceof FileError) && !(error instanceof RefusalError)) throw error;
     system.writeError(`${error.message}\n`);
@@ -53,10 +52,14 @@ export async function inspectStopped<Flags extends Options>(
   }
 }
 
-function identityIn({ files }: RuntimePorts, path: string): StoredIdentity {
+function requireDir({ files }: RuntimePorts, path: string): void {
   // Both throw if the directory can't be read. `exists` would only say that it isn't there.
   if (files.modifiedMs(path) === 0) throw new RefusalError(`there is no directory ${path}`);
   files.list(path);
+}
+
+/** Throws RefusalError. */
+export function identityIn({ files }: RuntimePorts, path: string): StoredIdentity {
   const identity = readIdentity(files, path);
   if (!identity.ok) throw new RefusalError(identity.error, 1);
   if (identity.value === null) throw new RefusalError(`${path} is not the data directory of a node`);

@@ -223,7 +223,9 @@ function readStored(files: Files, path: string): Outcome<StoredIdentity | null> 
   if (text === null) return done(null);
   const parsed = parseJson(text);
   const value = parsed.ok ? parsed.value : null;
-  const damaged = failed(`${path} is damaged: put raft/peers.json in its place, or remove it`);
+  const damaged = failed(
+    `${path} is damaged: put raft/peers.json in its place, or remove it. If other files are damaged too, save the data with 'quolite check -salvage FILE DIR'`,
+  );
   if (typeof value !== "object" || value === null || !("version" in value) || !("id" in value)) return damaged;
   const { version, id } = value;
   if (typeof version !== "number" || typeof id !== "string" || id === "") return damaged;

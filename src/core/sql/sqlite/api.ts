@@ -269,6 +269,7 @@ export interface SqlConnection {
     sql: string,
     bind: (statement: SqlStatement) => void,
     read: (row: SqlStatement) => T,
+    writable?: "own-tables" | "all-tables",
   ): Outcome<T | null, SqlError>;
   /** Returns the first column of all rows, as text. The list is empty if the query fails. */
   firstColumn(sql: string): readonly string[];

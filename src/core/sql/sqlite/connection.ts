@@ -357,11 +357,13 @@ export class Connection implements NativeConnection {
     sql: string,
     bind: (statement: SqlStatement) => void,
     read: (row: SqlStatement) => T,
+    writable: "own-tables" | "all-tables" = "own-tables",
   ): Outcome<T | null, SqlError> {
     const { running } = this.heap;
     // The outer statement's time limit must not abort this connection's work.
     this.heap.running = this;
-    this.authorizer.trusted = this.authorizer.isNested = true;
+    this.authorizer.trusted = true;
+    this.authorizer.isNested = writable === "own-tables";
     if (this.observed !== null) this.observed.isPaused = true;
     try {
       let statement = this.#nested.get(sql);

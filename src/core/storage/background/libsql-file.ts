@@ -3,6 +3,7 @@ import type { FileHandle } from "../../ports/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { adoptVectorIndexes } from "../../sql/vectors/mod.ts";
+import { WritableFilePages } from "../files/mod.ts";
 
 /** Replaces libSQL's vector indexes in an uploaded file by ours. Returns its new number of pages. Throws FileError. */
 export function convertLibsqlFile(
@@ -10,22 +11,8 @@ export function convertLibsqlFile(
   { file, pageSize, pageCount }: { readonly file: FileHandle; readonly pageSize: number; readonly pageCount: number },
   limit: RunLimit,
 ): Outcome<number> {
-  const store = {
-    pageSize,
-    pageCount,
-    readPage: (pgno: number, into: Uint8Array): void => void file.readAt(into.fill(0), (pgno - 1) * pageSize),
-    writePage(pgno: number, bytes: Uint8Array): boolean {
-      // Our indexes are far smaller than libSQL's, unless the file was made to fill the disk.
-      if (pgno > 2 * pageCount) return false;
-      file.writeAt(bytes, (pgno - 1) * pageSize);
-      store.pageCount = Math.max(store.pageCount, pgno);
-      return true;
-    },
-    truncate(count: number): void {
-      file.truncate(count * pageSize);
-      store.pageCount = count;
-    },
-  };
+  // Our indexes are far smaller than libSQL's, unless the file was made to fill the disk.
+  const store = new WritableFilePages(file, pageSize, pageCount, 2 * pageCount);
   const connection = sqlite.openWriter(store, { foreignKeys: false });
   // After an error the file is discarded, so it needs no journal.
   connection.run("PRAGMA journal_mode=OFF");

@@ -1,21 +1,26 @@
 /** storage/databases: named databases, whose pages are rows of the default database, and the tokens that are bound to them. */
 
+export { localBytesOf, PageType, pgnoBytes, usableBytesIn } from "./btree-pages.ts";
 export {
   carryOut,
+  catalogTables,
   finishLoad,
   hasNamedDatabases,
   loadEntry,
+  newDatabaseShape,
   vacatedBy,
   vacuumRefusal,
 } from "./catalogue.ts";
 export { cleanedPages } from "./cleaned-pages.ts";
 export { DatabasePages, pagesOf } from "./database-pages.ts";
-export { DatabaseRows, orUnusable, pgnoMax, UnusableDatabase } from "./database-rows.ts";
+export { DatabaseRows, orUnusable, pgnoMax, rowOf, rowsOf, UnusableDatabase } from "./database-rows.ts";
 export { beginHiddenCopy, continueHiddenCopy, finishHiddenCopy } from "./hidden-copy.ts";
 export { attachedPages, NamedConnection, openOrUnusable, type ShownDatabase } from "./named-connection.ts";
+export { uint16At, uint32At } from "./packed-page.ts";
 export { SchemaCache } from "./schema-cache.ts";
 export { SchemaPages } from "./schema-pages.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";
+export { valueBytesOf } from "./table-records.ts";
 export { copyTokens } from "./token-rows.ts";
 export { DefaultDatabasePages, pageCleaner } from "./unused-bytes.ts";

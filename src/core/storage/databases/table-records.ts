@@ -15,7 +15,8 @@ const varintBytesMax = 4;
 const rowIdBytesMax = 9;
 /** The sizes of the values whose serial types are below 10. */
 const numberBytes = [0, 1, 2, 3, 4, 6, 8, 8, 0, 0];
-const valueBytesOf = (type: number): number => (type < 12 ? (numberBytes[type] ?? Number.NaN) : (type - 12) >> 1);
+export const valueBytesOf = (type: number): number =>
+  type < 12 ? (numberBytes[type] ?? Number.NaN) : (type - 12) >> 1;
 
 /** Returns the position after the varint at `at`. */
 function afterVarint(bytes: Uint8Array, at: number): number {

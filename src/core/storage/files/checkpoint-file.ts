@@ -26,7 +26,7 @@ import { SlotFile } from "./slot-file.ts";
 const emptyPageSize = 4096;
 
 /** The record before the first checkpoint: an empty database, and a log that starts at its first entry. */
-const initialRecord: CheckpointRecord = {
+export const initialRecord: CheckpointRecord = {
   index: logIndex(0),
   term: term(0),
   entryChecksum: 0n,

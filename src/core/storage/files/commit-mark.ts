@@ -23,6 +23,14 @@ type Disk = { readonly files: Files; readonly dir: string; readonly hasher: Hash
 const at = { index: 0, term: 8, entryChecksum: 16, currentAtMs: 24 } as const;
 const payloadBytes = 32;
 
+function readPayload({ files, dir, hasher }: Disk): DataView | null {
+  const payload = SlotFile.read(files, `${dir}/${commitMarkFile}`, SlotKind.commitMark, hasher);
+  return payload?.length === payloadBytes ? new DataView(payload.buffer, payload.byteOffset, payloadBytes) : null;
+}
+
+/** Returns the index of the saved mark, even if the log has lost that entry, or 0. */
+export const markedIndex = (disk: Disk): number => readPayload(disk)?.getFloat64(at.index, true) ?? 0;
+
 /** The file with the mark, which the first `save` creates. Its methods throw FileError, unless the disk is full. */
 export class CommitMarkFile {
   readonly #disk: Disk;
@@ -34,10 +42,8 @@ export class CommitMarkFile {
 
   /** Returns the saved mark, or null if there is none that fits the log. */
   read(log: EntryTable): CommitMark | null {
-    const { files, dir, hasher } = this.#disk;
-    const payload = SlotFile.read(files, `${dir}/${commitMarkFile}`, SlotKind.commitMark, hasher);
-    if (payload?.length !== payloadBytes) return null;
-    const view = new DataView(payload.buffer, payload.byteOffset, payloadBytes);
+    const view = readPayload(this.#disk);
+    if (view === null) return null;
     const index = logIndex(view.getFloat64(at.index, true));
     const mark = { index, currentAtMs: view.getFloat64(at.currentAtMs, true) || null };
     // A checkpoint has overtaken the mark, whose time still bounds the age of the data.

@@ -1,5 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import { FileError, type FileHandle, type Files } from "../../ports/mod.ts";
+import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
 
 /** Opens a file for reading, or returns null if it doesn't exist. Checking first would race with other threads deleting it. */
@@ -27,5 +28,36 @@ export class FilePages implements PageSource {
   readPages(pgno: number, into: Uint8Array): void {
     const read = this.#handle.readAt(into, (pgno - 1) * this.pageSize);
     assert(read === into.length, `the file holds pages up to ${pgno - 1 + into.length / this.pageSize}`);
+  }
+}
+
+/** Lets SQLite write to a database file that no node uses. */
+export class WritableFilePages implements WritablePageStore {
+  readonly pageSize: number;
+  pageCount: number;
+  readonly #file: FileHandle;
+  readonly #pagesMax: number;
+
+  constructor(file: FileHandle, pageSize: number, pageCount: number, pagesMax = Number.POSITIVE_INFINITY) {
+    this.pageSize = pageSize;
+    this.pageCount = pageCount;
+    this.#file = file;
+    this.#pagesMax = pagesMax;
+  }
+
+  readPage(pgno: number, into: Uint8Array): void {
+    this.#file.readAt(into.fill(0), (pgno - 1) * this.pageSize);
+  }
+
+  writePage(pgno: number, bytes: Uint8Array): boolean {
+    if (pgno > this.#pagesMax) return false;
+    this.#file.writeAt(bytes, (pgno - 1) * this.pageSize);
+    this.pageCount = Math.max(this.pageCount, pgno);
+    return true;
+  }
+
+  truncate(pageCount: number): void {
+    this.#file.truncate(pageCount * this.pageSize);
+    this.pageCount = pageCount;
   }
 }

@@ -1,11 +1,18 @@
 /** storage/files: the data directory: log segments, checkpoints, snapshots. */
 export { checksumOf, removeBase, SumsWriter, sumsChecksum, sumsNameOf, writeSums } from "./base-sums.ts";
 export { runCheckpoint } from "./checkpoint.ts";
-export { RecordFile, stageReplacement } from "./checkpoint-file.ts";
-export { type CommitMark, CommitMarkFile } from "./commit-mark.ts";
+export {
+  adoptReplacement,
+  adoptSnapshot,
+  initialRecord,
+  RecordFile,
+  renameBase,
+  stageReplacement,
+} from "./checkpoint-file.ts";
+export { type CommitMark, CommitMarkFile, markedIndex } from "./commit-mark.ts";
 export { type AppendedEntries, DivergenceError, EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
-export { FilePages, openUnlessGone } from "./file-pages.ts";
+export { FilePages, openUnlessGone, WritableFilePages } from "./file-pages.ts";
 export { changesFirstPage, hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
 export { type OpenedDir, openDir } from "./open-dir.ts";
 export { OverlaidPages } from "./overlaid-pages.ts";
@@ -26,6 +33,7 @@ export { PendingPages } from "./pending-pages.ts";
 export { PendingRows, type RowSource } from "./pending-rows.ts";
 export { readReceipts, type SavedReceipts, saveReceipts } from "./receipts-file.ts";
 export { RecordedPages } from "./recorded-pages.ts";
+export { recoverLog } from "./recovery.ts";
 export { makeReserve } from "./reserve.ts";
 export type {
   CheckedImage,

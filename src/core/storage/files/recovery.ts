@@ -58,7 +58,7 @@ class SegmentReader {
 export function recoverLog(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): Outcome<RecoveredLog> {
   // Create the file now if it is missing, because a truncation must also work on a full disk.
   const slots = SlotFile.open(files, dir, truncationFile, SlotKind.truncation, hasher);
-  if (!slots.ok) return slots;
+  if (!slots.ok) return failed(`${slots.error}. ${repairAdvice}`);
   const { payload } = slots.value;
   const truncation = payload === null ? done(null) : decodeTruncation(payload);
   if (!truncation.ok) return failed(`the file ${truncationFile} ${truncation.error}`);

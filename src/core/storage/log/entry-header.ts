@@ -108,7 +108,8 @@ export const isEndMark = (header: EntryHeader): boolean => header.index === 0;
 /** A segment's bytes. */
 export interface SegmentBytes {
   readonly id: SegmentId;
-  readonly salt: bigint;
+  /** Null if the segment's header is lost, so that entry headers can't be verified. Only salvage reads such a segment. */
+  readonly salt: bigint | null;
   readonly bytes: Uint8Array;
   readonly view: DataView;
 }
@@ -143,7 +144,11 @@ export function decodeEntryHeader(
   const { view, bytes, id } = segment;
   if (!looksLikeEntry(view, id, position)) return "none";
   const checksum = view.getBigUint64(position + at.checksum, true);
-  if (hasher.hash64(bytes.subarray(position, position + at.checksum), segment.salt) !== checksum) return "damaged";
+  if (
+    segment.salt !== null &&
+    hasher.hash64(bytes.subarray(position, position + at.checksum), segment.salt) !== checksum
+  )
+    return "damaged";
   const kind = kinds.find((known) => known === view.getUint16(position + at.kind, true));
   if (view.getUint16(position + at.version, true) !== version || kind === undefined) return "newer";
   return {

@@ -1,38 +1,7 @@
-import {
-  BufferedFile,
-  type Entropy,
-  type Files,
-  isDiskFull,
-  type RuntimePorts,
-  type TemporaryFile,
-  unlessDiskFull,
-} from "../../ports/mod.ts";
+import type { RuntimePorts } from "../../ports/mod.ts";
 import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
-import type { ScratchDisk, Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
-import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory, writerSizeChecks } from "../work/mod.ts";
-
-/** Returns an opener for SQLite's temporary files, which are unlinked files in the data directory. It returns null on a full disk. */
-const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, dir: string) => () =>
-  unlessDiskFull(
-    () => scratchDiskOf(new BufferedFile(openNameless(ports, dir))),
-    () => null,
-  );
-
-const scratchDiskOf = (handle: TemporaryFile): ScratchDisk => ({
-  readAt: (into, position) => handle.readAt(into, position),
-  writeAt(from, position) {
-    // Does not use `unlessDiskFull`, which would allocate a closure for every page.
-    try {
-      handle.writeAt(from, position);
-      return true;
-    } catch (error) {
-      if (!isDiskFull(error)) throw error;
-      return false;
-    }
-  },
-  truncate: (sizeBytes) => handle.truncate(sizeBytes),
-  close: () => handle.close(),
-});
+import type { Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
+import { MeasuredMemory, type SqliteData, scratchDisks, ThreadMemory, writerSizeChecks } from "../work/mod.ts";
 
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 

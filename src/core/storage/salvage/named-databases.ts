@@ -1,0 +1,179 @@
+/**
+ * Rebuilds the default database, and then each named database whose pages were among the lost rows.
+ *
+ * A copy reads the pages that it lacks from its base. If its own version of a page may have been lost, the base's version may be
+ * outdated, so the page counts as lost.
+ */
+import { partitionPoint } from "../../base/mod.ts";
+import type { FileHandle } from "../../ports/mod.ts";
+import { pgnoBits } from "../../sql/request/mod.ts";
+import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import { catalogTables, DatabaseRows, newDatabaseShape, pgnoMax, rowOf, rowsOf } from "../databases/mod.ts";
+import { allIds, type DamagedPages, DamagedTrees, type IdRange, includes } from "./damaged-trees.ts";
+import { NewDatabase } from "./new-database.ts";
+import { textOf, type Value } from "./records.ts";
+import { type CopiedTables, copyTables } from "./table-copy.ts";
+
+/** Writes a consistent database to `output`, and returns lines for the report. Throws FileError and SqliteCrash. */
+export function rebuildAll(
+  sqlite: Sqlite,
+  pages: DamagedPages,
+  output: FileHandle,
+  scratch: FileHandle,
+): readonly string[] {
+  const target = new NewDatabase(sqlite, output, pages.pageSize);
+  const copied = copyTables(pages, target);
+  const named = new NamedDatabases(pages, target, copied).rebuild(
+    (pageSize) => new NewDatabase(sqlite, scratch, pageSize),
+  );
+  return [...copied.findings, ...target.finish(), ...named];
+}
+
+/** How the rows of the catalog's tables can be recognized without a schema. */
+const signatures = {
+  sqlite_pages: { columns: "c1", where: `row_id > ${pgnoMax} AND hex(substr(c1, 5, 15)) = hex('SQLite format 3')` },
+  sqlite_databases: { columns: "c1, c2, c3", where: `typeof(c2) IN ('null', 'integer') AND c3 GLOB '{*"identity":*}'` },
+} as const;
+
+class NamedDatabases {
+  readonly #source: DamagedPages;
+  readonly #target: NewDatabase;
+  readonly #copied: CopiedTables;
+  readonly #rows: DatabaseRows;
+  readonly #findings: string[] = [];
+  /** The entries whose base is unknown. */
+  readonly #baseless = new Set<number>();
+
+  constructor(source: DamagedPages, target: NewDatabase, copied: CopiedTables) {
+    this.#source = source;
+    this.#target = target;
+    this.#copied = copied;
+    this.#rows = new DatabaseRows(target.connection);
+  }
+
+  rebuild(open: (pageSize: number) => NewDatabase): readonly string[] {
+    if (!this.#restoreTables()) return [];
+    if (!this.#source.isProven || this.#copied.missing.get("sqlite_databases")?.length !== 0) this.#restoreEntries();
+    const used = new Set<number>();
+    // Copies go before their bases, which are older.
+    for (const [id, base, name] of this.#target.query(
+      "SELECT id, base, name FROM sqlite_databases WHERE name NOT NULL ORDER BY id DESC",
+    )) {
+      const layers = this.#rows.layersOf(Number(id), Number(base));
+      const pages = this.#pagesOf(Number(id), layers);
+      const isIntact = pages.isProven && pages.lost.size === 0;
+      for (const layer of isIntact ? layers : [Number(id)]) used.add(layer);
+      const lines = isIntact ? [] : this.#replace(Number(id), pages, open(pages.pageSize));
+      for (const line of lines) this.#findings.push(line.replace(": ", () => `: database ${name}: `));
+    }
+    const kept = [...used].join();
+    this.#target.run(`DELETE FROM sqlite_databases WHERE id NOT IN (${kept}); DELETE FROM sqlite_sweeps WHERE id NOT IN (${kept}) AND id <> 0;
+      DELETE FROM sqlite_pages WHERE id >> ${pgnoBits} NOT IN (${kept})`);
+    // Such a token would open a later database of the same name.
+    const dropped = this.#target.query(`DELETE FROM sqlite_tokens
+      WHERE db NOT NULL AND db NOT IN (SELECT name FROM sqlite_databases WHERE name NOT NULL) RETURNING name, db`);
+    for (const [token, name] of dropped) this.#findings.push(`missing: the token ${token}, with its database ${name}`);
+    return this.#findings;
+  }
+
+  /** Brings back the tables whose definitions are lost. Returns false if there is no trace of named databases. */
+  #restoreTables(): boolean {
+    const target = this.#target;
+    const found = target.foundTable;
+    const rootOf = (where: string): string | undefined =>
+      target.query(
+        `SELECT root FROM ${found} GROUP BY root HAVING max(c0 IS NULL AND ${where}) ORDER BY count(*) DESC LIMIT 1`,
+      )[0]?.[0];
+    const { missing, schema } = this.#copied;
+    const hasTable = ["sqlite_pages", "sqlite_databases", "sqlite_sweeps"].some((name) => missing.has(name));
+    if (!hasTable && (schema.isWhole || rootOf(signatures.sqlite_pages.where) === undefined)) return false;
+    target.run(catalogTables.replaceAll("CREATE TABLE", "CREATE TABLE IF NOT EXISTS"));
+    for (const [table, { columns, where }] of Object.entries(signatures)) {
+      const root = missing.has(table) ? undefined : rootOf(where);
+      if (root === undefined) continue;
+      const rows = `FROM ${found} WHERE root = ${root}`;
+      target.run(`INSERT OR IGNORE INTO ${table} SELECT row_id, ${columns} ${rows}; DELETE ${rows}`);
+      this.#findings.push(
+        `uncertain: ${table} was recognized by its content, so named databases may be outdated or already dropped`,
+      );
+    }
+    return true;
+  }
+
+  /** Adds the lost entries of the catalog, with the names and bases that its two indexes still have. */
+  #restoreEntries(): void {
+    const rows = this.#rows;
+    const names = this.#indexed(1);
+    const bases = this.#indexed(2);
+    const stored = this.#target.query(
+      `SELECT DISTINCT id >> ${pgnoBits} FROM sqlite_pages UNION SELECT base FROM sqlite_databases WHERE base > 0`,
+    );
+    for (const id of [...new Set([...stored.map(Number), ...names.keys()])].sort((left, right) => right - left)) {
+      if (rows.number("SELECT 1 FROM sqlite_databases WHERE id = ?1", id) === 1) continue;
+      const isBase = rows.number("SELECT 1 FROM sqlite_databases WHERE base = ?1", id) === 1;
+      const name = names.has(id) || isBase ? textOf(names.get(id)) : `lost-and-found-${id}`;
+      rows.run(
+        "INSERT OR IGNORE INTO sqlite_databases VALUES(?1, ?2, ?3, NULL)",
+        id,
+        name || null,
+        Number(bases.get(id)) || null,
+      );
+      if (!bases.has(id)) this.#baseless.add(id);
+      const what = names.has(id) ? "its limits" : "its name and limits; it may be an old version, or already dropped";
+      if (name !== "") this.#findings.push(`missing: database ${name}: ${what}`);
+    }
+  }
+
+  /** Returns the first column of one of the catalog's indexes, by the entry's ID. */
+  #indexed(nth: 1 | 2): ReadonlyMap<number, Value | undefined> {
+    const found = new Map<number, Value | undefined>();
+    const index = this.#copied.schema.objects.find(({ name }) => name === `sqlite_autoindex_sqlite_databases_${nth}`);
+    const gaps = new DamagedTrees(this.#source).walk(index?.root ?? 0, ({ values: [value, id] }) => {
+      if (typeof id === "bigint") found.set(Number(id), value);
+    });
+    if (nth === 1 && gaps.length > 0)
+      this.#findings.push("uncertain: whole named databases may be missing, because their list is damaged");
+    return found;
+  }
+
+  #pagesOf(id: number, layers: readonly number[]): DamagedPages {
+    const rows = this.#rows;
+    const lastOf = (layer: number): number =>
+      rows.number(`SELECT max(id) & ${pgnoMax} FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, layer);
+    const pageCount = rows.pageCountOf(id) ?? Math.max(1, ...layers.map(lastOf));
+    const pageSize =
+      layers.map((layer) => rows.soundFirstPage(layer)?.length).find(Boolean) ?? newDatabaseShape.pageSize;
+    const lost = new Set<number>(rows.pageCountOf(id) === null ? [1] : []);
+    for (let pgno = 2; pgno <= pageCount; pgno++) if (this.#isLost(layers, pgno)) lost.add(pgno);
+    const readPage = (pgno: number, into: Uint8Array): void => void rows.readIfSound({ layers }, pgno, into);
+    const isProven = this.#source.isProven && this.#copied.schema.isWhole;
+    return { ...newDatabaseShape, pageSize, pageCount, lost, isProven, readPage };
+  }
+
+  #isLost(layers: readonly number[], pgno: number): boolean {
+    const missing: readonly IdRange[] = this.#copied.missing.get("sqlite_pages") ?? [];
+    for (const layer of layers) {
+      if (this.#rows.number(`SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`, layer, pgno) === 1)
+        return false;
+      const id = (BigInt(layer) << BigInt(pgnoBits)) + BigInt(pgno);
+      const range = missing[partitionPoint(0, missing.length, (at) => (missing[at] ?? allIds).to < id)];
+      if (this.#baseless.has(layer) || (range !== undefined && includes(range, id))) return true;
+    }
+    return !this.#source.isProven || !this.#copied.schema.isWhole;
+  }
+
+  /** Replaces a database by a rebuilt one without a base. Returns lines for the report. */
+  #replace(id: number, pages: DamagedPages, rebuilt: NewDatabase): readonly string[] {
+    const rows = this.#rows;
+    const findings = [...copyTables(pages, rebuilt).findings, ...rebuilt.finish()];
+    rows.truncate({ id }, 0);
+    rows.run("UPDATE sqlite_databases SET base = NULL WHERE id = ?1", id);
+    rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);
+    const page = new Uint8Array(pages.pageSize);
+    for (let pgno = 1; pgno <= rebuilt.store.pageCount; pgno++) {
+      rebuilt.store.readPage(pgno, page);
+      rows.write({ id }, pgno, page);
+    }
+    return findings;
+  }
+}
