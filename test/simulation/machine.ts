@@ -1,5 +1,7 @@
+import type { Rng } from "../support/rng.ts";
 import type { Inspector, StoredDatabase } from "./checks/inspector.ts";
 import type { RaftSafety } from "./checks/raft-safety.ts";
+import { checkSalvage } from "./checks/salvage-check.ts";
 import { Faults, rotReason } from "./faults.ts";
 import type { SimulatedNetwork } from "./harness/simulated-network.ts";
 import { type NodeOptions, SimulatedNode } from "./harness/simulated-node.ts";
@@ -23,11 +25,15 @@ export interface MachineSite {
 /** A node's output if it could not join its cluster. */
 const joinFailure = /clustering failure: |failed to join cluster/;
 
+/** Probability that the disk of an ended process is salvaged. */
+const salvageChance = 0.1;
+
 /** A machine with its faults and the restarts of its node. */
 export class Machine {
   readonly node: SimulatedNode;
   readonly faults: Faults;
   readonly #site: MachineSite;
+  readonly #cardRng: Rng;
   /** The database after its last clean stop. Null after another end. */
   stored: StoredDatabase | null = null;
   /** Whether its disk and its engine are checked against Raft's rules, which a recovery or a restore sets aside. */
@@ -38,10 +44,14 @@ export class Machine {
     const safety = (): RaftSafety | null => (this.isWatched ? site.safety : null);
     const { name } = options;
     this.#site = site;
+    this.#cardRng = sim.rng(`card of ${name}`);
     this.node = new SimulatedNode(sim, network, store, options, {
       exited: (code, words) => this.#exited(code, words),
       stopped: () => this.faults.restartLater(),
-      ended: () => safety()?.ended(name),
+      ended: () => {
+        safety()?.ended(name);
+        this.#checkSalvage();
+      },
       changing: (what, isInline) => this.faults.changing(what, isInline),
       faulted: (what) => {
         sim.coverage.hit("I/O error");
@@ -93,6 +103,16 @@ export class Machine {
     if (excuse.startsWith("I/O error")) this.node.powerOff();
     if (excuse === rotReason) sim.coverage.hit("bit rot refused");
     this.faults.restartLater();
+  }
+
+  #checkSalvage(): void {
+    const { inspector, sim } = this.#site;
+    if (!this.#cardRng.chance(salvageChance)) return;
+    try {
+      checkSalvage(sim, inspector, this.node.disk, this.node.dir, this.#cardRng.random);
+    } catch (error) {
+      sim.fail(error);
+    }
   }
 
   #checkDir(): void {

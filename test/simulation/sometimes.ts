@@ -17,6 +17,7 @@ export const sometimes: readonly string[] = [
   "serving thread crashed",
   "thread overtaken in a call",
   "bit rot",
+  "salvage found an exact state",
   "stopped in a checkpoint",
   "stopped in the log",
   "stopped in the making of a segment",

@@ -287,6 +287,8 @@ export class FaultyFiles implements Files {
     const copy = new FaultyFiles();
     for (const [path, inode] of this.#names) copy.put(path, inode.bytes.subarray(0, inode.size));
     for (const dir of this.#dirs) copy.#dirs.add(dir);
+    const copies = new Map([...this.#names].map(([path, inode]) => [inode, copy.#names.get(path)]));
+    copy.#recentSyncs = this.#recentSyncs.map(({ inode, changes }) => ({ inode: copies.get(inode) ?? inode, changes }));
     return copy;
   }
 
