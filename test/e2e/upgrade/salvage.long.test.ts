@@ -2,16 +2,16 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { vectorBuiltIns } from "../../../../src/core/sql/vectors/mod.ts";
-import { salvageDir } from "../../../../src/core/storage/background/dir-salvage.ts";
-import { verifyAllDatabases } from "../../../../src/core/storage/background/verify-file.ts";
-import { InspectedDir } from "../../../../src/core/storage/inspection/mod.ts";
-import { findState, rebuildAll } from "../../../../src/core/storage/salvage/mod.ts";
-import { files } from "../../../../src/runtime/shared/files.ts";
-import { savedDirs, unpack } from "../../../e2e/upgrade/saved-directories.ts";
-import { FaultyFiles } from "../../../support/faulty-files.ts";
-import { fixedPorts, startSqlite, wasm } from "../../sql/sqlite/sqlite-fixture.ts";
-import { hasher, mustDo } from "../files/storage-fixture.ts";
+import { vectorBuiltIns } from "../../../src/core/sql/vectors/mod.ts";
+import { salvageDir } from "../../../src/core/storage/background/dir-salvage.ts";
+import { verifyAllDatabases } from "../../../src/core/storage/background/verify-file.ts";
+import { InspectedDir } from "../../../src/core/storage/inspection/mod.ts";
+import { findState, rebuildAll } from "../../../src/core/storage/salvage/mod.ts";
+import { files } from "../../../src/runtime/shared/files.ts";
+import { FaultyFiles } from "../../support/faulty-files.ts";
+import { fixedPorts, startSqlite, wasm } from "../../unit/sql/sqlite/sqlite-fixture.ts";
+import { hasher, mustDo } from "../../unit/storage/files/storage-fixture.ts";
+import { savedDirs, unpack } from "./saved-directories.ts";
 
 const sqlite = await startSqlite({ builtIns: vectorBuiltIns });
 const saved = readdirSync(savedDirs).flatMap((release) =>
