@@ -10,6 +10,8 @@ export const truncationFile = "truncation";
 export const snapshotFile = "snapshot";
 /** Records a database of another history, which replaces all data at the next start. */
 export const replacementFile = "replacement";
+/** The database that the last replacement has displaced, without `.sqlite`. */
+export const replacedName = "replaced";
 export const receiptsFile = "receipts";
 /** Records how much of the log is known to be committed. */
 export const commitMarkFile = "committed";
@@ -27,3 +29,6 @@ export const logDir = (dir: string): string => `${dir}/log`;
 
 /** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
 export const changesDir = (dir: string): string => `${dir}/changes`;
+
+/** Directory with the damaged data of a node that never votes, until the node has a new copy. */
+export const damagedDir = (dir: string): string => `${dir}/damaged`;

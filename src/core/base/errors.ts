@@ -34,6 +34,13 @@ export type Outcome<T, E = string> =
 export const done = <T>(value: T): { readonly ok: true; readonly value: T } => ({ ok: true, value });
 export const failed = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
 
+/** The failure of stored data that is corrupt or incomplete, as opposed to inaccessible or of a newer format. */
+type Damage = { readonly ok: false; readonly error: string; readonly isDamage: true };
+/** The outcome of reading stored data. */
+export type Verified<T> = Outcome<T> | Damage;
+
+export const damaged = (error: string): Damage => ({ ok: false, error, isDamage: true });
+
 /**
  * Returns whether a value is an error. `instanceof` misses errors from Node's built-in modules when the application runs in a `vm` context,
  * as it does under Jest.

@@ -28,6 +28,7 @@ export {
   assert,
   ConfigurationError,
   codeOf,
+  damaged,
   done,
   failed,
   isError,
@@ -36,6 +37,7 @@ export {
   plainMessage,
   present,
   unreachable,
+  type Verified,
 } from "./errors.ts";
 export { expandEnv } from "./expand-env.ts";
 export { friendlySize } from "./friendly-size.ts";

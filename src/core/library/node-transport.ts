@@ -160,7 +160,7 @@ export class NodeTransport implements Transport {
   async copyStatus(): Promise<CopyStatus> {
     await this.#node.restarting();
     const status = this.#node.current.copyStatus();
-    if (status === null) throw failure("UNAVAILABLE", this.#root.#closedReason);
+    if (status === null) throw this.#notOpen();
     return status;
   }
 
@@ -172,6 +172,10 @@ export class NodeTransport implements Transport {
     this.#audit(`${command.type} database`, command.name, reply.type === "json" && reply.failure === null);
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
+  }
+
+  #notOpen(): Error {
+    return failure("UNAVAILABLE", this.#node.current.copyStatus()?.problem ?? this.#root.#closedReason);
   }
 
   /** Returns a caller that the node considers disconnected once the signal is aborted. */
@@ -194,7 +198,7 @@ export class NodeTransport implements Transport {
     if (request.type !== "list") this.#audit(`${request.type} token`, request.name, reply.type === "done");
     if (reply.type === "done") return reply.value;
     if (reply.type === "text") throw tokenFailure(reply.status, withoutSecrets(reply.message));
-    throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
+    throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
   }
 
   #audit(action: string, name: string, isDone: boolean): void {
@@ -208,7 +212,7 @@ export class NodeTransport implements Transport {
     );
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
-    throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
+    throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
   }
 
   async send(
@@ -251,7 +255,7 @@ export class NodeTransport implements Transport {
       if (given === null) signal?.throwIfAborted();
       const reply = given ?? (await this.#whenServing(signal, submit));
       if (reply.type === "not-open" && this.#node.restarting() !== null) continue;
-      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
+      if (reply.type === "not-open") throw this.#notOpen();
       const isRefused =
         "message" in reply &&
         ((reply.type === "error" && reply.code === "UNAVAILABLE") || protocolTexts.lacksLeader(reply.message));
@@ -284,7 +288,7 @@ export class NodeTransport implements Transport {
         run: this.#node.current,
         reply: await this.#openEvents(source, lastEventId),
       }));
-      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
+      if (reply.type === "not-open") throw this.#notOpen();
       if (reply.type !== "stream") throw failureOf(reply);
       for await (const events of eventsOf(interleave([reply.body, closing.readable]), signal)) {
         if (run.isSuperseded) break;
@@ -292,7 +296,7 @@ export class NodeTransport implements Transport {
       }
       // A node that has failed to restart would end each new stream at once.
       await this.#whenServing(signal, () => undefined);
-      if (run.isSuperseded && run === this.#node.current) throw failure("UNAVAILABLE", this.#root.#closedReason);
+      if (run.isSuperseded && run === this.#node.current) throw this.#notOpen();
       return run.isSuperseded;
     } finally {
       this.#subscriptions.delete(closing);

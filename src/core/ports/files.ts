@@ -66,6 +66,23 @@ export class FileError extends Error {
   }
 }
 
+/** A file of the data directory is corrupt or missing, although the operating system works. */
+export class DamageError extends FileError {}
+
+/** Throws DamageError unless stored data has the property `expected`. */
+export function verifyStored(holds: boolean, expected: string): asserts holds {
+  if (!holds) throw new DamageError("EIO", `the data directory is corrupt: expected that ${expected}`);
+}
+
+/** Opens a file that the data directory must have, for reading. */
+export function openStored(files: Files, path: string): FileHandle {
+  try {
+    return files.open(path, "read");
+  } catch (error) {
+    throw error instanceof FileError && error.code === "ENOENT" ? new DamageError(error.code, error.message) : error;
+  }
+}
+
 /** Returns what to log when a thread fails: the message of a file or configuration error, otherwise the stack. */
 export function failureText(error: unknown): string {
   if (error instanceof FileError) {

@@ -17,6 +17,7 @@ export type { Compression } from "./compression.ts";
 export type { Dns, DnsService } from "./dns.ts";
 export { fileStream } from "./file-stream.ts";
 export {
+  DamageError,
   type DiskSpace,
   diskReadBytes,
   encodingOf,
@@ -28,11 +29,13 @@ export {
   isDiskFull,
   type OpenMode,
   openFilesMax,
+  openStored,
   privateBytes,
   readBytes,
   readText,
   replaceText,
   unlessDiskFull,
+  verifyStored,
 } from "./files.ts";
 export {
   type HttpClient,

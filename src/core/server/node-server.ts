@@ -4,6 +4,7 @@ import {
   AssertionError,
   assert,
   createHasher,
+  dataPaths,
   done,
   failed,
   type Hasher,
@@ -16,6 +17,7 @@ import type { HubFollower } from "../cluster/guest/mod.ts";
 import {
   apiUrlOf,
   type Identity,
+  markDamaged,
   NodeHost,
   type NodeHostOptions,
   type NodeSizes,
@@ -23,6 +25,7 @@ import {
   nodeSizes,
   recordRecovery,
   settlePeers,
+  withKnownVoters,
 } from "../cluster/host/mod.ts";
 import type { FormationOutcome } from "../cluster/membership/mod.ts";
 import type { Config, HubConfig } from "../config/mod.ts";
@@ -78,6 +81,8 @@ const restorePollMs = 50;
 const copyPollMs = 20;
 /** How long a new member without a leader waits for its first copy. */
 const leaderlessMsMax = 30_000;
+/** How long the application's calls wait for a damaged node's download to begin. */
+const lostCopyMsMax = 10_000;
 
 export interface NodeServerOptions {
   readonly ports: RuntimePorts;
@@ -88,6 +93,15 @@ export interface NodeServerOptions {
   /** Ports that the node does not open: "http" for clients, "raft" for peers. */
   readonly closedPorts?: readonly ("http" | "raft")[];
   readonly threads?: NodeThreads;
+  /** How a node that never votes deals with damage. */
+  readonly damagePolicy?: DamagePolicy;
+}
+
+export interface DamagePolicy {
+  /** Whether damage ends the run as `superseded`, so that the next one copies the database again. */
+  readonly copiesAgain: boolean;
+  /** See `NodeHostOptions.copyPauseMs`. */
+  readonly copyPauseMs: number;
 }
 
 /**
@@ -106,6 +120,7 @@ type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" |
 interface NodeFailure {
   readonly type: NodeFailureType;
   readonly message: string;
+  readonly isDamage?: true;
 }
 
 interface PeerAccess {
@@ -129,6 +144,7 @@ export class NodeServer {
   readonly #sizes: NodeSizes | null;
   readonly #closedPorts: readonly ("http" | "raft")[];
   readonly #threads: NodeThreads;
+  readonly #damagePolicy: DamagePolicy;
   readonly #log: Logger;
   readonly #clientService: ClientService;
   readonly #queue: QueuedWrites;
@@ -169,7 +185,10 @@ export class NodeServer {
   /** Settles once the node has joined its cluster or failed to. Null until the data directory is open. */
   #forming: Promise<FormationOutcome> | null = null;
 
-  constructor({ ports: runtime, config, log, sizes = null, closedPorts = [], threads }: NodeServerOptions) {
+  constructor(options: NodeServerOptions) {
+    const { ports: runtime, log, sizes = null, closedPorts = [], threads } = options;
+    const config = withKnownVoters(runtime.files, options.config);
+    this.#damagePolicy = options.damagePolicy ?? { copiesAgain: false, copyPauseMs: 0 };
     const startedMs = runtime.clock.nowMs();
     this.#startedMonotonicMs = runtime.clock.monotonicMs();
     const { process: system } = runtime;
@@ -272,6 +291,11 @@ export class NodeServer {
   /** True from the moment at which the node begins to end as `superseded`. */
   get isSuperseded(): boolean {
     return this.#isSuperseded;
+  }
+
+  /** See `NodeHost.hasLostCopy`. */
+  get hasLostCopy(): boolean {
+    return this.#host?.hasLostCopy === true;
   }
 
   /** Settles once the node has stopped, whether by `stop` or by a failure. */
@@ -401,7 +425,7 @@ export class NodeServer {
         network,
         ports: { ...this.#ports, hasher },
         log: this.#log,
-        waitsForHub: this.#threads === "onDemand",
+        waitsForHub: this.#threads === "onDemand" && !host.hasLostCopy,
         stopping: this.#stopping.signal,
         failed: (error) => this.#breakOff(error),
       });
@@ -498,6 +522,7 @@ export class NodeServer {
       ...code,
       startedMonotonicMs: this.#startedMonotonicMs,
       threads: this.#threads,
+      copyPauseMs: this.#damagePolicy.copyPauseMs,
       network,
       peersForced: (index) => settlePeers(ports.files, config, identity, index),
       ports,
@@ -513,8 +538,18 @@ export class NodeServer {
           recordRecovery(ports.files, config.dataDir, recovery, host.store.recovered.log.memberships);
         this.#form().catch((error) => this.#breakOff(error));
       },
-      failed: (reason, type) =>
-        this.#fail({ type, message: type === "data-folder" ? `failed to open store: ${reason}` : reason }),
+      failed: (reason, type, isDamage) => {
+        const message = type === "data-folder" ? `failed to open store: ${reason}` : reason;
+        if (!isDamage || !this.#damagePolicy.copiesAgain || !markDamaged(ports.files, config))
+          return this.#fail({ type, message });
+        this.#say(message);
+        const plan = `it moves its damaged data to ${dataPaths.damagedDir(config.dataDir)} and copies the database again`;
+        return this.#fail({
+          type: "superseded",
+          message: `this node has no vote, so it needs no repair: ${plan}`,
+          isDamage,
+        });
+      },
     });
     this.#host = host;
     this.#services = new NodeServices({
@@ -532,7 +567,7 @@ export class NodeServer {
         return this.#guests ?? { counts: null, list: () => [] };
       },
       log,
-      isRestoring: () => this.#backups.isRestoring,
+      isRestoring: () => this.#backups.isRestoring || host.hasLostCopy,
       backedUp: () => this.#clientService.backedUp(),
       readDirectly: async (sql) => (this.#threads === "onDemand" ? this.directReads.query(sql, []) : null),
       memberUrlsChanged: () => this.#listener?.threads?.sendMemberUrls(),
@@ -586,6 +621,7 @@ export class NodeServer {
     if (this.#state !== "running") return;
     if (!prepared.ok) return this.#fail({ type: "configuration", message: prepared.error });
     if (formation.hasCopy && !this.#backups.isRestoring) this.#foundCopy.resolve(done(null));
+    if (host.hasLostCopy) await this.#awaitLostCopy(host);
     const end = await this.#forming;
     if (this.#state !== "running") return;
     if (end.type === "failed") {
@@ -605,12 +641,24 @@ export class NodeServer {
     else this.#fail({ type: "configuration", message: `failed to start OTLP metrics reporting: ${pushed.error}` });
   }
 
+  /** Delays the start while a new copy is on its way, which ends this run. If none comes, calls must fail rather than wait forever. */
+  async #awaitLostCopy(host: NodeHost): Promise<void> {
+    let progressMs = host.nowMs();
+    while (this.#state === "running" && host.nowMs() - progressMs < lostCopyMsMax) {
+      if (host.downloadPercent !== null) progressMs = host.nowMs();
+      await delay(this.#ports.timers, restorePollMs, this.#closing.signal);
+    }
+    if (this.#state !== "running") return;
+    this.#foundCopy.resolve(done(null));
+    this.#started.resolve(done(null));
+  }
+
   async #stopWhenFormed(): Promise<void> {
     await this.#opening;
     const formation = (await this.#forming) ?? { type: "formed" };
     // Without a cluster, requests wait for a leader that will never come, so there is no point in draining them.
     const graceMs = formation.type === "formed" ? stopGraceMs : failureGraceMs;
-    if (this.#state === "stopping") await this.#shutDown(graceMs, formation);
+    if (this.#state === "stopping") await this.#shutDown(graceMs, this.hasLostCopy ? { type: "formed" } : formation);
   }
 
   /** Shuts down in order: clients, cluster, data directory. `graceMs` is for requests in flight. */
@@ -676,6 +724,8 @@ export class NodeServer {
     if (this.#state === "failing") return;
     this.#isSuperseded ||= failure.type === "superseded";
     this.#state = "failing";
+    // The library continues them on the next run.
+    if (this.#isSuperseded) this.#services?.subscriptions.stop();
     this.#say(failure.message);
     await this.#endAtOnce(failure);
   }

@@ -1,5 +1,5 @@
 import { dataPaths, done, failed, fileNameError, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
-import { foreignDirError, type Identity, openIdentity } from "../cluster/host/mod.ts";
+import { clearDamage, foreignDirError, type Identity, openIdentity } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { dirError, lockError } from "./error-hints.ts";
@@ -35,6 +35,8 @@ export function openDataDir(
     const lock = system.lockDir(lockDir);
     if (!lock.ok) return refuse(`${dataDir}: ${lockError(lock.error)}`);
     unlock = lock.value;
+    const damage = clearDamage(files, config);
+    if (damage !== null) return refuse(damage);
     const identity = openIdentity({ files, entropy, hasher }, config);
     if (!identity.ok) return refuse(identity.error);
     const { isNew, notices } = identity.value;

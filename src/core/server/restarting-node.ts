@@ -1,5 +1,21 @@
 import { done } from "../base/mod.ts";
-import { type NodeExit, NodeServer, type NodeServerOptions } from "./node-server.ts";
+import { type DamagePolicy, type NodeExit, NodeServer, type NodeServerOptions } from "./node-server.ts";
+
+/** Pauses before further copies for a disk that keeps failing. They start over once a copy has lasted for a day. */
+const copyPauseMs = { first: 2_000, max: 6 * 3_600_000, resetAfter: 24 * 3_600_000 } as const;
+
+interface EndedRun {
+  readonly isDamage: boolean;
+  readonly hasLostCopy: boolean;
+  readonly durationMs: number;
+}
+
+export function nextDamagePolicy({ copyPauseMs: lastMs }: DamagePolicy, run: EndedRun): DamagePolicy {
+  // The run after damage has an empty directory. If that is damaged too, emptying it again can't help.
+  const copiesAgain = !run.isDamage;
+  if (run.hasLostCopy) return { copiesAgain, copyPauseMs: Math.min(4 * lastMs || copyPauseMs.first, copyPauseMs.max) };
+  return { copiesAgain, copyPauseMs: run.durationMs < copyPauseMs.resetAfter ? lastMs : 0 };
+}
 
 /** Runs a node, and starts it again whenever its data has been superseded. */
 export class RestartingNode {
@@ -7,6 +23,7 @@ export class RestartingNode {
   readonly started: Promise<NodeExit>;
   /** Settles once the last run has ended. */
   readonly ended: Promise<NodeExit>;
+  #damagePolicy: DamagePolicy = { copiesAgain: true, copyPauseMs: 0 };
   #newest: NodeServer;
   #current: NodeServer;
   /** Settles when the next run serves requests, or when there will be none. */
@@ -16,7 +33,7 @@ export class RestartingNode {
 
   /** `start` starts each run, and resolves when that run may get requests. */
   constructor(options: NodeServerOptions, start: (node: NodeServer) => Promise<NodeExit>) {
-    this.#newest = new NodeServer(options);
+    this.#newest = new NodeServer({ ...options, damagePolicy: this.#damagePolicy });
     this.#current = this.#newest;
     this.started = this.#next.promise;
     this.ended = this.#run(options, start);
@@ -40,7 +57,9 @@ export class RestartingNode {
   }
 
   async #run(options: NodeServerOptions, start: (node: NodeServer) => Promise<NodeExit>): Promise<NodeExit> {
+    const { clock } = options.ports;
     for (;;) {
+      const startedMs = clock.monotonicMs();
       const node = this.#newest;
       const started = await start(node);
       if (started.ok) {
@@ -58,7 +77,10 @@ export class RestartingNode {
         if (isSuperseded) return done(null);
         return hasFailedToStart ? started : end;
       }
-      this.#newest = new NodeServer(options);
+      const durationMs = clock.monotonicMs() - startedMs;
+      const run = { isDamage: end.error.isDamage === true, hasLostCopy: node.hasLostCopy, durationMs };
+      this.#damagePolicy = nextDamagePolicy(this.#damagePolicy, run);
+      this.#newest = new NodeServer({ ...options, damagePolicy: this.#damagePolicy });
     }
   }
 }

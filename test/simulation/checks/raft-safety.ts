@@ -186,6 +186,10 @@ export class RaftSafety {
 
   synced(name: string, path: string): void {
     this.#record(name).mirror.synced(path);
+    if (!path.endsWith("/damaged/raft/node.json.new")) return;
+    if (this.membersOf(name).some(({ id, voter }) => id === name && voter))
+      this.#fail("promises outlive crashes", `the voter ${name} has set its data aside`);
+    this.wiped(name);
   }
 
   engineOutput(name: string, message: FromEngine): void {

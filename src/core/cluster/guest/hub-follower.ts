@@ -211,7 +211,8 @@ export class HubFollower {
     const { leader, news } = update;
     if (leader === null) this.#loseLeader("the hub has no leader");
     else if (update.isOtherHistory || host.isContradicted) {
-      this.#loseLeader("the hub was restored or has lost writes, so its database is being copied again");
+      const cause = host.hasLostCopy ? "the copy from the hub was damaged" : "the hub was restored or has lost writes";
+      this.#loseLeader(`${cause}, so its database is being copied again`);
       if (news.type === "snapshot") void this.#replaceCopy(leader, news.snapshot);
     } else {
       host.copy.problem = null;

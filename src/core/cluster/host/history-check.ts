@@ -72,6 +72,11 @@ export class HistoryCheck {
     return !this.#isContradicted;
   }
 
+  /** Has a node that has lost its copy get a whole one. Replaying the leader's log instead would show old states, and reuse no page. */
+  requireCopy(): void {
+    this.#isContradicted = true;
+  }
+
   contradict(reason: string): void {
     if (this.#isContradicted) return;
     this.#isContradicted = true;

@@ -1,4 +1,5 @@
 import {
+  damaged,
   dataPaths,
   done,
   failed,
@@ -10,6 +11,7 @@ import {
   nodeId,
   type Outcome,
   parseJson,
+  type Verified,
 } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
@@ -121,6 +123,7 @@ interface IdentityPorts {
 }
 
 const formatVersion = 2;
+const noCluster = { cluster: null, members: [], index: logIndex(0) } as const;
 
 /**
  * Reads the node's identity from `raft/node.json` and `raft/peers.json`, creating the directory and saving any changes. The error message
@@ -182,6 +185,14 @@ export function settlePeers(files: Files, config: Config, identity: Identity, in
   files.syncDir(dir);
 }
 
+/** Removes from the identity what only makes sense together with the log. Throws FileError. */
+export function forgetMembers(files: Files, dataDir: string): void {
+  const stored = readIdentity(files, dataDir);
+  if (!stored.ok || stored.value === null || stored.value.nonce === null) return;
+  const text = identityText({ id: stored.value.id, nonce: stored.value.nonce, ...noCluster });
+  if (text !== stored.value.text) replaceText(files, `${dataDir}/raft/node.json`, text, "synced");
+}
+
 /** Returns an error message if the data directory is rqlite's, as recognized by its log `raft.db`, or else null. Read-only. */
 export function foreignDirError(files: Files, dataDir: string): string | null {
   if (!files.exists(`${dataDir}/raft.db`) || files.exists(`${dataDir}/raft/node.json`)) return null;
@@ -189,14 +200,14 @@ export function foreignDirError(files: Files, dataDir: string): string | null {
 }
 
 /** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */
-export const readIdentity = (files: Files, dataDir: string): Outcome<StoredIdentity | null> =>
+export const readIdentity = (files: Files, dataDir: string): Verified<StoredIdentity | null> =>
   readStored(files, `${dataDir}/raft/node.json`);
 
 /** Omits the cluster if the data is about to be replaced, because the new database names its own. */
-function readCurrent(files: Files, dataDir: string): Outcome<StoredIdentity | null> {
+function readCurrent(files: Files, dataDir: string): Verified<StoredIdentity | null> {
   const stored = readIdentity(files, dataDir);
   if (!stored.ok || stored.value === null || !files.exists(`${dataDir}/${dataPaths.replacementFile}`)) return stored;
-  return done({ ...stored.value, cluster: null, members: [], index: logIndex(0) });
+  return done({ ...stored.value, ...noCluster });
 }
 
 /** A guest must never find itself among the members, whatever they are called. */
@@ -218,25 +229,25 @@ export interface StoredIdentity {
   readonly text: string;
 }
 
-function readStored(files: Files, path: string): Outcome<StoredIdentity | null> {
+function readStored(files: Files, path: string): Verified<StoredIdentity | null> {
   const text = readText(files, path);
   if (text === null) return done(null);
   const parsed = parseJson(text);
   const value = parsed.ok ? parsed.value : null;
-  const damaged = failed(
+  const damage = damaged(
     `${path} is damaged: put raft/peers.json in its place, or remove it. If other files are damaged too, save the data with 'quolite check -salvage FILE DIR'`,
   );
-  if (typeof value !== "object" || value === null || !("version" in value) || !("id" in value)) return damaged;
+  if (typeof value !== "object" || value === null || !("version" in value) || !("id" in value)) return damage;
   const { version, id } = value;
-  if (typeof version !== "number" || typeof id !== "string" || id === "") return damaged;
+  if (typeof version !== "number" || typeof id !== "string" || id === "") return damage;
   if (version > formatVersion) return failed(`${path} is of a newer format (${version})`);
   const listed = "members" in value ? value.members : [];
   const members = Array.isArray(listed) && listed.length === 0 ? done([]) : parseMembers(listed);
-  if (!members.ok) return failed(`${path}: ${members.error}`);
+  if (!members.ok) return damaged(`${path}: ${members.error}`);
   const nonce = "nonce" in value ? hexOf(value.nonce) : null;
   const cluster = "cluster" in value ? hexOf(value.cluster) : null;
   const index = "members_index" in value ? value.members_index : 0;
-  if (typeof index !== "number" || !Number.isSafeInteger(index) || index < 0) return damaged;
+  if (typeof index !== "number" || !Number.isSafeInteger(index) || index < 0) return damage;
   return done({ id: nodeId(id), nonce, cluster, members: members.value, index: logIndex(index), text });
 }
 

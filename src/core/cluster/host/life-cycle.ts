@@ -1,6 +1,6 @@
 import type { ClusterNode, ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
 import { isOnlyVoter } from "../../consensus/raft/mod.ts";
-import { failureText, type Timers } from "../../ports/mod.ts";
+import { DamageError, failureText, type Timers } from "../../ports/mod.ts";
 import type { RequestTable } from "../../requests/local/mod.ts";
 import type { StorageThreads } from "../../storage/threads/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
@@ -33,7 +33,7 @@ export interface LifeCycleEvents {
   /** The node accepts requests. */
   opened(): void;
   /** The node cannot continue, and must not be used afterwards. The type is `data-folder` if it never accepted requests. */
-  failed(reason: string, type: "data-folder" | "internal" | "superseded"): void;
+  failed(reason: string, type: "data-folder" | "internal" | "superseded", isDamage: boolean): void;
 }
 
 /** Opens, stops and fails a node. */
@@ -115,7 +115,7 @@ export class LifeCycle {
     this.#stopped?.();
   }
 
-  fail(reason: string, type: "internal" | "superseded" = "internal"): void {
+  fail(reason: string, type: "internal" | "superseded" = "internal", isDamage = false): void {
     if (this.isOver) return;
     const inOpening = this.#state === "opening";
     this.#state = "failed";
@@ -123,12 +123,12 @@ export class LifeCycle {
     const [headline = ""] = reason.split("\n");
     this.#parts.requests.failAll(headline);
     this.#parts.snapshots.close();
-    this.#events.failed(reason, inOpening ? "data-folder" : type);
+    this.#events.failed(reason, inOpening ? "data-folder" : type, isDamage);
     this.#stopped?.();
   }
 
   /** Fails the node on an exception, because stopping is safer than continuing with possibly corrupt state. */
-  readonly failWith = (error: unknown): void => this.fail(failureText(error));
+  readonly failWith = (error: unknown): void => this.fail(failureText(error), "internal", error instanceof DamageError);
 
   /** Calls `run`. An exception fails the node. */
   guard(run: () => void): void {

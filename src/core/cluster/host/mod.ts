@@ -1,5 +1,6 @@
 /** cluster/host: drives one node's state machine, turning its effects into I/O and I/O completions into events. */
 export { apiUrlOf } from "./api-url.ts";
+export { clearDamage, markDamaged, withKnownVoters } from "./damaged-copy.ts";
 export {
   type Founder,
   foreignDirError,

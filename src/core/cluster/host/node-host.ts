@@ -42,6 +42,7 @@ import {
 } from "../replication/mod.ts";
 import { apiUrlOf } from "./api-url.ts";
 import { CopyReplacement } from "./copy-replacement.ts";
+import { ReplicaRecord } from "./damaged-copy.ts";
 import { EventLoop } from "./event-loop.ts";
 import { HistoryCheck } from "./history-check.ts";
 import type { Identity } from "./identity.ts";
@@ -76,6 +77,8 @@ export interface NodeHostOptions extends LifeCycleEvents {
   readonly wasm: unknown;
   readonly extensionFiles: readonly ExtensionFile[];
   readonly threads: NodeThreads;
+  /** How long after its start a node that has lost its copy waits before it downloads another. */
+  readonly copyPauseMs: number;
   /** Called with the index from which the members of `peers.json` apply. */
   peersForced(index: LogIndex): void;
   /** Called when the node has to be restarted, to finish `replaceCopy`. */
@@ -86,6 +89,7 @@ export interface NodeHostOptions extends LifeCycleEvents {
 const idleMsMax = 60_000;
 /** Shorter disk accesses are not reported to the node, so that a leadership transfer still waits for an ordinary sync. */
 const stallMsMin = 1_000;
+const lostCopyProblem = "this node's copy was damaged, so it serves nothing until it has copied the database again";
 
 /**
  * Drives one `ClusterNode`: turns its effects into messages to the worker threads and results for requests, and turns the threads' messages
@@ -131,6 +135,7 @@ export class NodeHost implements RequestContext {
   #majorityBytesMax = Number.POSITIVE_INFINITY;
   /** Null until the log is recovered. */
   #store: OpenStore | null = null;
+  #record: ReplicaRecord | null = null;
 
   /** Starts the engine. `opened` or `failed` is called later. */
   constructor(identity: Identity, options: NodeHostOptions) {
@@ -264,6 +269,16 @@ export class NodeHost implements RequestContext {
     return this.#lifeCycle.isOpen;
   }
 
+  /** Whether this run only fetches a database in place of a damaged one. */
+  get hasLostCopy(): boolean {
+    return this.#record?.hasLostCopy === true;
+  }
+
+  /** Whether reads would show an empty database in place of the copy that this node has had. */
+  get lacksCopy(): boolean {
+    return this.#record?.hadCopy === true && this.node.commitIndex === 0;
+  }
+
   get store(): OpenStore {
     return present(this.#store, "the log is recovered first");
   }
@@ -364,8 +379,9 @@ export class NodeHost implements RequestContext {
     return this.#replication.clusterId;
   }
 
-  /** Whether this node has given up its data for a recovered cluster's, and so must not restore a backup instead. */
+  /** Whether this node has given up its data for its cluster's, and so must not restore a backup instead. */
   get hasDiscardedData(): boolean {
+    if (this.hasLostCopy) return true;
     return this.cluster.term > 0 && hasSurvivorCopy(this.#ports.files, this.#options.config.dataDir);
   }
 
@@ -417,7 +433,7 @@ export class NodeHost implements RequestContext {
 
   readonly mayReadNow: RequestContext["mayReadNow"] = (requestOptions) => {
     this.#timers.ticks.catchUp();
-    return this.node.mayReadNow(requestOptions, this.nowMs());
+    return !this.lacksCopy && this.node.mayReadNow(requestOptions, this.nowMs());
   };
 
   /** Called when a peer's process has died. */
@@ -457,6 +473,9 @@ export class NodeHost implements RequestContext {
 
   /** Replaces this non-voter's data with a snapshot of any history, and ignores messages meanwhile. See `CopyReplacement.run`. */
   async replaceCopy(from: NodeId, snapshot: EntryId): Promise<string | null> {
+    const waitMs = this.#options.startedMonotonicMs + this.#options.copyPauseMs - this.nowMs();
+    if (this.hasLostCopy && waitMs > 0)
+      return `this node's disk keeps damaging its data, so it waits another ${Math.ceil(waitMs / 1000)} s. Replace the disk`;
     return this.#historyCheck.neverVotes ? this.#replacement.run(from, snapshot) : "a voter never drops its data";
   }
 
@@ -539,7 +558,10 @@ export class NodeHost implements RequestContext {
       },
       recovered: (message) => this.#open(message),
       "hard-state-saved": ({ ticket }) => this.dispatch({ type: "hard-state-saved", ticket }),
-      "commit-marked": () => this.copy.saved(),
+      "commit-marked": () => {
+        this.copy.saved();
+        this.#record?.update();
+      },
       executed: (message) => this.#executed(message),
       "install-refused": ({ ticket, reason }) => {
         this.#logged.refused(ticket);
@@ -557,7 +579,7 @@ export class NodeHost implements RequestContext {
       "want-checkpoint": () => this.dispatch({ type: "checkpoint", request: null }),
       slow: (report) => this.#reported(report),
       statements: (report) => this.#reported(report),
-      failed: ({ reason }) => this.#lifeCycle.fail(reason),
+      failed: ({ reason, isDamage }) => this.#lifeCycle.fail(reason, "internal", isDamage),
       stopped: () => this.#lifeCycle.close(),
     };
   }
@@ -580,7 +602,7 @@ export class NodeHost implements RequestContext {
       "replacement-staged": ({ error }) => this.#replacement.staged(error),
       packed: ({ id, bytes }) => this.packer.packed(id, bytes),
       measured: ({ sizes }) => this.sizes.measured(sizes),
-      failed: ({ reason }) => this.#lifeCycle.fail(reason),
+      failed: ({ reason, isDamage }) => this.#lifeCycle.fail(reason, "internal", isDamage),
     };
   }
 
@@ -601,7 +623,7 @@ export class NodeHost implements RequestContext {
       ran: (counts) => this.#watch.ran(counts),
       reported: (report) => this.#reported(report),
       log: (text) => log.log("store", text),
-      failed: (reason) => this.#lifeCycle.fail(reason),
+      failed: (reason, isDamage) => this.#lifeCycle.fail(reason, "internal", isDamage),
     });
     this.#store = store;
     this.copy.recovered(recovered.commitMark);
@@ -611,8 +633,20 @@ export class NodeHost implements RequestContext {
     if (config.memoryPlan.runsInline && threads !== "callerThread")
       this.#threads.enableInlineWrites({ ...this.#ports, collector: store.collector }, this, sizes.leaseAfterWrites);
     this.dispatch(node);
+    if (!this.#lifeCycle.isOver) this.#openRecord();
     this.#timers.startCheckpoints();
     this.#lifeCycle.tryOpen();
+  }
+
+  #openRecord(): void {
+    const record = new ReplicaRecord(this, this.#ports.files, this.#options.config, this.#identity);
+    this.#record = record;
+    if (!record.hasLostCopy) return;
+    // A hub that was wiped meanwhile must not pass its empty database off as the copy.
+    if (record.clusterId !== null) this.#replication.setClusterId(record.clusterId);
+    this.#historyCheck.requireCopy();
+    this.copy.problem = lostCopyProblem;
+    this.#options.log.log("store", lostCopyProblem);
   }
 
   #recover(recovered: RecoveredStore): Extract<NodeEvent, { type: "recovered" }> | null {
@@ -723,6 +757,7 @@ export class NodeHost implements RequestContext {
       case "tell-configuration":
         this.cluster.setConfiguration(effect);
         this.network.setMembers(this.cluster.others);
+        this.#record?.update();
         break;
       case "tell-role":
         this.#tellRole(effect);

@@ -387,7 +387,8 @@ export class ClientService implements Service {
   }
 
   get #open(): NodeServices | null {
-    const isReady = this.#services?.host.isOpen === true && !this.#sources.backups.isRestoring;
+    const host = this.#services?.host;
+    const isReady = host?.isOpen === true && !host.lacksCopy && !this.#sources.backups.isRestoring;
     return isReady ? this.#services : null;
   }
 }

@@ -1,4 +1,4 @@
-import { type LogIndex, logIndex } from "../../base/mod.ts";
+import { dataPaths, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { lacksAbility, type NodeAddress } from "../../peers/wire/mod.ts";
 import { delay, FileError, type Files, type Logger, readText, replaceText, type Timers } from "../../ports/mod.ts";
@@ -80,11 +80,28 @@ export class NodeErasure {
       while (!stopping.aborted && !(this.#host.isOpen && (await eraser.eraseLog(erasure))));
       while (!stopping.aborted && !(await eraser.eraseRows()));
       if (stopping.aborted) return;
+      if (erasure > this.through && !this.#removeReplacedCopy()) continue;
       this.through = erasure;
       this.#withFile((path) => replaceText(files, path, `${erasure}\n`, "unsynced"));
       log.log("store", `the databases that were dropped before entry ${erasure} are erased from this node's files`);
     }
     this.#isRunning = false;
+  }
+
+  /** That copy may contain the dropped databases. Returns false if it is still there. */
+  #removeReplacedCopy(): boolean {
+    const { files, dir, log } = this.#ports;
+    const path = `${dir}/${dataPaths.replacedName}.sqlite`;
+    try {
+      if (!files.exists(path)) return true;
+      files.remove(path);
+      files.syncDir(dir);
+      log.log("store", `${path} is deleted, because it may contain databases that have to be erased`);
+      return true;
+    } catch (error) {
+      if (error instanceof FileError) return false;
+      throw error;
+    }
   }
 
   /** Ignores file errors, since at worst the node repeats an erasure. */

@@ -1,7 +1,13 @@
-import { freeBytes } from "../../base/mod.ts";
+import { dataPaths, freeBytes } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import { fetchFile, type ImageShape, removeBase, SnapshotFetch } from "../files/mod.ts";
-import type { FromBackground, ImageNames, ThreadPorts, ToBackground } from "../work/mod.ts";
+import {
+  type FromBackground,
+  type ImageNames,
+  removeDamagedData,
+  type ThreadPorts,
+  type ToBackground,
+} from "../work/mod.ts";
 
 /** Receives databases from other nodes on the background thread, one at a time. Throws FileError. */
 export class BackgroundFetches {
@@ -19,6 +25,7 @@ export class BackgroundFetches {
     const { files, dir, hasher } = this.#ports;
     this.drop(true);
     this.#withDiskSpace(id, () => {
+      this.#reuseDamaged();
       this.#current = { id, fetch: new SnapshotFetch(files, dir, hasher, shape, older) };
       this.#requestMore(id, this.#current.fetch, 0);
     });
@@ -53,6 +60,16 @@ export class BackgroundFetches {
   /** Deletes the partial file that an interrupted transfer has left for resuming. */
   dropInterrupted(): void {
     if (this.#current === null) this.drop(false);
+  }
+
+  /** Makes a database that was set aside the partial file, so that the fetch repairs it in place and needs no room for a second one. */
+  #reuseDamaged(): void {
+    const { files, dir } = this.#ports;
+    const aside = dataPaths.damagedDir(dir);
+    // An image is newer than `db.sqlite`, and sorts after it.
+    const newest = files.list(aside).findLast((name) => name.endsWith(".sqlite"));
+    if (newest !== undefined) files.rename(`${aside}/${newest}`, `${dir}/${fetchFile}`);
+    removeDamagedData(files, dir);
   }
 
   #requestMore(id: number, fetch: SnapshotFetch, busyMs: number): void {

@@ -1,5 +1,5 @@
 import type { Hasher } from "../../base/mod.ts";
-import { FileError, type FileHandle, type Files } from "../../ports/mod.ts";
+import { DamageError, type FileHandle, type Files, openStored } from "../../ports/mod.ts";
 import { repairAdvice } from "../log/mod.ts";
 import { matchesPageHash, pageHash } from "../pages/mod.ts";
 
@@ -134,8 +134,8 @@ export class BaseFile {
   constructor(files: Files, dir: string, hasher: Hasher, name: string) {
     this.#name = name;
     this.#hasher = hasher;
-    this.#pages = files.open(`${dir}/${name}`, "read");
-    this.#sums = files.open(`${dir}/${sumsNameOf(name)}`, "read");
+    this.#pages = openStored(files, `${dir}/${name}`);
+    this.#sums = openStored(files, `${dir}/${sumsNameOf(name)}`);
   }
 
   /** Reads raw bytes and returns how many were read. Call `verify` on each page before using it. */
@@ -150,7 +150,7 @@ export class BaseFile {
   verify(pgno: number, page: Uint8Array): void {
     const at = ((pgno - 1) % blockSums) * sumBytes;
     if (matchesPageHash(this.#hasher, pgno, page, this.#blockOf(pgno), at)) return;
-    throw new FileError("EIO", `page ${pgno} of ${this.#name} is corrupt. ${repairAdvice}`);
+    throw new DamageError("EIO", `page ${pgno} of ${this.#name} is corrupt. ${repairAdvice}`);
   }
 
   /** Drops the cached hashes. Call it after a checkpoint has changed the file. */

@@ -5,11 +5,11 @@ import {
   failed,
   type Hasher,
   logIndex,
-  type Outcome,
   segmentId,
   term,
+  type Verified,
 } from "../../base/mod.ts";
-import type { Files } from "../../ports/mod.ts";
+import { type Files, verifyStored } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   decodeCheckpointRecord,
@@ -52,7 +52,7 @@ export class RecordFile {
   }
 
   /** The error says why the record is unusable. Throws FileError. */
-  static open(files: Files, dir: string, hasher: Hasher): Outcome<RecordFile> {
+  static open(files: Files, dir: string, hasher: Hasher): Verified<RecordFile> {
     const slots = SlotFile.open(files, dir, checkpointFile, SlotKind.checkpoint, hasher);
     if (!slots.ok) return slots;
     const { payload } = slots.value;
@@ -83,13 +83,13 @@ export class RecordFile {
  */
 export function saveSnapshot(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): void {
   const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
-  assert(slots.ok, "the file was whole when the node started");
+  verifyStored(slots.ok, "the snapshot record is still whole");
   slots.value.save(encodeCheckpointRecord(record));
   slots.value.close();
 }
 
 /** At startup, adopts a snapshot that was installed after the last checkpoint. The error says why its record is unusable. */
-export function adoptSnapshot(files: Files, dir: string, hasher: Hasher, file: RecordFile): Outcome<null> {
+export function adoptSnapshot(files: Files, dir: string, hasher: Hasher, file: RecordFile): Verified<null> {
   if (!files.exists(`${dir}/${snapshotFile}`)) return done(null);
   const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
   if (!slots.ok) return slots;
@@ -111,7 +111,7 @@ export function adoptSnapshot(files: Files, dir: string, hasher: Hasher, file: R
 export function dropSnapshotSettings(files: Files, dir: string, hasher: Hasher): void {
   if (!files.exists(`${dir}/${snapshotFile}`)) return;
   const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
-  assert(slots.ok, "the file was whole when the node started");
+  verifyStored(slots.ok, "the snapshot record is still whole");
   const { payload } = slots.value;
   const snapshot = payload === null ? done(null) : decodeCheckpointRecord(payload);
   assert(snapshot.ok, "the record was readable when the node started");

@@ -1,5 +1,5 @@
 import { assert, type Hasher, segmentId } from "../../base/mod.ts";
-import type { FileHandle, Files } from "../../ports/mod.ts";
+import { type FileHandle, type Files, verifyStored } from "../../ports/mod.ts";
 import { isDifference } from "../pages/mod.ts";
 import { SumsWriter, sumsChecksum } from "./base-sums.ts";
 import { RecordFile } from "./checkpoint-file.ts";
@@ -26,7 +26,7 @@ export function runCheckpoint(files: Files, dir: string, hasher: Hasher, command
 
 function copyToBase(files: Files, dir: string, hasher: Hasher, command: CheckpointCommand): number {
   const opened = RecordFile.open(files, dir, hasher);
-  assert(opened.ok, "the record was whole when the node started");
+  verifyStored(opened.ok, "the checkpoint record is still whole");
   const recordFile = opened.value;
   try {
     const { index, term, entryChecksum, segment, position, pageSize, pageCount, checksum, base, membership, settings } =
@@ -34,7 +34,7 @@ function copyToBase(files: Files, dir: string, hasher: Hasher, command: Checkpoi
     assert(recordFile.record.target <= index, "a checkpoint that was cut short is never followed by one to less");
     recordFile.save({ ...recordFile.record, target: index });
     copyPages(files, dir, hasher, command);
-    assert(sumsChecksum(files, dir, base, pageCount) === checksum, `the pages at ${index} are those of the log`);
+    verifyStored(sumsChecksum(files, dir, base, pageCount) === checksum, `the pages at ${index} are those of the log`);
     const at = { index, term, entryChecksum, segment, position };
     recordFile.save({ ...at, pageSize, pageCount, checksum, target: index, base, membership, settings });
     return pageCount * pageSize;
@@ -65,7 +65,7 @@ function copyPages(files: Files, dir: string, hasher: Hasher, command: Checkpoin
       writer.writeAt(pages, (first - 1) * pageSize);
     }
     if (base.sizeBytes() > pageCount * pageSize) base.truncate(pageCount * pageSize);
-    assert(base.sizeBytes() === pageCount * pageSize, "the log and the base hold every page of the database");
+    verifyStored(base.sizeBytes() === pageCount * pageSize, "the log and the base hold every page of the database");
     sums.finish(pageCount);
     base.dataSync();
   } finally {

@@ -1,5 +1,5 @@
 import { assert, type LogIndex, logIndex, type Outcome, type SegmentId } from "../../base/mod.ts";
-import { FileError } from "../../ports/mod.ts";
+import { DamageError } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   checksumAfter,
@@ -242,7 +242,7 @@ export class EntryLog {
     const oldest = table.at(logIndex(Math.min(table.start.index + 1, last.index)));
     const segments = [oldest, last].filter(({ position }) => position > 0).map((at) => segmentPath(dir, at.segment));
     const lost = [...segments, `${dir}/${hardStateFile}`, `${dir}/${base}`].find((path) => !files.exists(path));
-    if (lost !== undefined) throw new FileError("ENOENT", `${lost} was deleted, so this node can't keep any write`);
+    if (lost !== undefined) throw new DamageError("ENOENT", `${lost} was deleted, so this node can't keep any write`);
   }
 
   read(from: LogIndex, through: LogIndex, bytesMax: number): EntryBatch | "compacted" {

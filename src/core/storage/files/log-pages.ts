@@ -1,5 +1,5 @@
-import { assert, type Hasher, type SegmentId } from "../../base/mod.ts";
-import { FileError, type FileHandle, type Files } from "../../ports/mod.ts";
+import type { Hasher, SegmentId } from "../../base/mod.ts";
+import { DamageError, type FileHandle, type Files, openStored, verifyStored } from "../../ports/mod.ts";
 import { applyRecord, recordBytesMax, repairAdvice, wordsOf } from "../log/mod.ts";
 import { differenceMark, isDifference, pageHash } from "../pages/mod.ts";
 import { segmentPath } from "./paths.ts";
@@ -36,7 +36,7 @@ export class LogPages {
   /** Reads consecutive whole pages. */
   read(segment: SegmentId, position: number, into: Uint8Array, buffer: LogBuffer | null = null): void {
     const read = this.#readAt(segment, position, into, buffer);
-    assert(read === into.length, "a segment of the log holds every page it is said to hold");
+    verifyStored(read === into.length, "a segment of the log holds every page it is said to hold");
   }
 
   /**
@@ -61,7 +61,7 @@ export class LogPages {
       } else this.read(segment, position, page, buffer);
     }
     if (pageHash(this.#hasher, pgno, page) !== hash)
-      throw new FileError("EIO", `page ${pgno} of the database or the log is corrupt. ${repairAdvice}`);
+      throw new DamageError("EIO", `page ${pgno} of the database or the log is corrupt. ${repairAdvice}`);
     into.set(page);
   }
 
@@ -86,7 +86,7 @@ export class LogPages {
     if (buffered > 0) return buffered;
     let handle = this.#open.get(segment);
     if (handle === undefined) {
-      handle = this.#files.open(segmentPath(this.#dir, segment), "read");
+      handle = openStored(this.#files, segmentPath(this.#dir, segment));
       this.#open.set(segment, handle);
     }
     return handle.readAt(into, position);

@@ -1,5 +1,5 @@
 import { assert, type Hasher, joinBytes, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
-import type { FileHandle, Files } from "../../ports/mod.ts";
+import { DamageError, type FileHandle, type Files, verifyStored } from "../../ports/mod.ts";
 import {
   decodeEntryHeader,
   decodeSegmentHeader,
@@ -105,7 +105,7 @@ export class LogReader {
     const entry = verifyEntry({ id, salt, bytes, view }, 0, this.#hasher, (pgno, page) =>
       pageHash(this.#hasher, pgno, page),
     );
-    assert("header" in entry, `entry ${index} in segment ${id} is damaged`);
+    if (!("header" in entry)) throw new DamageError("EIO", `entry ${index} in segment ${id} is damaged`);
     return entry;
   }
 
@@ -133,13 +133,14 @@ export class LogReader {
   ): void {
     const { id, salt, handle } = open;
     const read = handle.readAt(into, begin);
-    assert(read === into.length, `segment ${id} of the log holds every entry it is said to hold`);
+    verifyStored(read === into.length, `segment ${id} of the log holds every entry it is said to hold`);
     const view = new DataView(into.buffer, into.byteOffset, into.byteLength);
     let at = 0;
     for (const [nth, size] of sizes.entries()) {
       const header = decodeEntryHeader({ id, salt, bytes: into, view }, at, this.#hasher);
       const isRight = typeof header === "object" && header.index === first + nth;
-      assert(isRight, `entry ${first + nth} at byte ${begin + at} of segment ${id} is damaged`);
+      if (!isRight)
+        throw new DamageError("EIO", `entry ${first + nth} at byte ${begin + at} of segment ${id} is damaged`);
       const entry = into.subarray(at, at + size);
       const body = entry.subarray(entryHeaderBytes, entryHeaderBytes + header.bodyBytes);
       if (header.kind === EntryKind.image) images.push(imageEntryOf(header.index, body));

@@ -1,4 +1,13 @@
-import { assert, done, failed, type Hasher, type Outcome, type Term, term as termOf } from "../../base/mod.ts";
+import {
+  assert,
+  damaged,
+  done,
+  failed,
+  type Hasher,
+  type Term,
+  term as termOf,
+  type Verified,
+} from "../../base/mod.ts";
 import type { Clock, Entropy, Files } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
@@ -49,31 +58,31 @@ export interface OpenedDir {
 type DirOptions = Pick<StorageOptions, "files" | "dir" | "hasher" | "segmentBytes">;
 
 /** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
-export function openDir(options: DirOptions): Outcome<OpenedDir> {
+export function openDir(options: DirOptions): Verified<OpenedDir> {
   return withReserve(options.files, options.dir, () => recoverDir(options), freeDiskSpace);
 }
 
-function recoverDir(options: DirOptions): Outcome<OpenedDir> {
+function recoverDir(options: DirOptions): Verified<OpenedDir> {
   const { files, dir, hasher, segmentBytes } = options;
   assert(segmentBytes <= segmentBytesMax, "a segment's positions fit into 32 bits");
   for (const path of [dir, logDir(dir), `${dir}/raft`]) files.makeDir(path);
   adoptReplacement(options);
   const recordFile = RecordFile.open(files, dir, hasher);
-  if (!recordFile.ok) return failed(`${dir}: ${recordFile.error}. ${repairAdvice}`);
+  if (!recordFile.ok) return { ...recordFile, error: `${dir}: ${recordFile.error}. ${repairAdvice}` };
   const slots = SlotFile.open(files, dir, hardStateFile, SlotKind.hardState, hasher);
-  if (!slots.ok) return failed(`${dir}: ${slots.error}. ${repairAdvice}`);
+  if (!slots.ok) return { ...slots, error: `${dir}: ${slots.error}. ${repairAdvice}` };
   const adopted = adoptSnapshot(files, dir, hasher, recordFile.value);
-  if (!adopted.ok) return failed(`${dir}: ${adopted.error}. ${repairAdvice}`);
+  if (!adopted.ok) return { ...adopted, error: `${dir}: ${adopted.error}. ${repairAdvice}` };
   renameBase(files, dir, recordFile.value);
   const { record } = recordFile.value;
   recordFile.value.close();
   const log = recoverLog(files, dir, hasher, record);
-  if (!log.ok) return failed(`${dir}: ${log.error}`);
+  if (!log.ok) return { ...log, error: `${dir}: ${log.error}` };
   const hardState = hardStateOf(slots.value, log.value.entries.last.term);
-  if (!hardState.ok) return failed(`${dir}: ${hardState.error}. ${repairAdvice}`);
+  if (!hardState.ok) return { ...hardState, error: `${dir}: ${hardState.error}. ${repairAdvice}` };
   if (!files.exists(`${dir}/${databaseFile}`)) files.open(`${dir}/${databaseFile}`, "create").close();
   const sound = repairSums(files, dir, hasher, record);
-  if (!sound.ok) return failed(`${dir}: ${sound.error}`);
+  if (!sound.ok) return { ...sound, error: `${dir}: ${sound.error}` };
   // Images written by older releases have no hash file.
   for (const { image, pageSize } of log.value.frames)
     if (image !== null) ensureSums(files, dir, hasher, image, pageSize);
@@ -85,7 +94,7 @@ function recoverDir(options: DirOptions): Outcome<OpenedDir> {
  * Verifies the database against its checksum, and rebuilds the hash file if that doesn't match. After an interrupted checkpoint
  * this is impossible, but the affected pages are then read from the log. The error means that the database is corrupt.
  */
-function repairSums(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): Outcome<null> {
+function repairSums(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): Verified<null> {
   const { index, target, pageSize, pageCount, checksum } = record;
   if (target !== index) {
     ensureSums(files, dir, hasher, databaseFile, pageSize);
@@ -94,18 +103,18 @@ function repairSums(files: Files, dir: string, hasher: Hasher, record: Checkpoin
   if (sumsChecksum(files, dir, databaseFile, pageCount) === checksum) return done(null);
   const hashes = hashPages(files, dir, hasher, { base: databaseFile, pageSize, pageCount });
   if (checksumOf(hashes) !== checksum)
-    return failed(`${databaseFile} is corrupt. Nothing was changed. ${repairAdvice}`);
+    return damaged(`${databaseFile} is corrupt. Nothing was changed. ${repairAdvice}`);
   writeSums(files, dir, databaseFile, hashes);
   return done(null);
 }
 
 /** The error means that the hard state is damaged, or older than the log. */
-function hardStateOf(slots: SlotFile, lastTerm: Term): Outcome<HardState> {
+function hardStateOf(slots: SlotFile, lastTerm: Term): Verified<HardState> {
   const { payload } = slots;
-  const state: Outcome<HardState> =
+  const state: Verified<HardState> =
     payload === null ? done({ term: termOf(0), votedFor: null }) : decodeHardState(payload);
   if (!state.ok) return failed(`the file ${hardStateFile} ${state.error}`);
   if (state.value.term < lastTerm)
-    return failed(`the file ${hardStateFile} is older than the log: its term is below ${lastTerm}`);
+    return damaged(`the file ${hardStateFile} is older than the log: its term is below ${lastTerm}`);
   return state;
 }

@@ -1,5 +1,5 @@
-import { assert, done, failed, type Hasher, type Outcome, type SegmentId } from "../../base/mod.ts";
-import type { FileHandle, Files } from "../../ports/mod.ts";
+import { damaged, done, failed, type Hasher, type SegmentId, type Verified } from "../../base/mod.ts";
+import { type FileHandle, type Files, verifyStored } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   decodeSegmentHeader,
@@ -55,7 +55,12 @@ class SegmentReader {
  * Recovers the log, after completing a truncation that was in progress. The error says why the node must not start;
  * nothing was changed then. Throws FileError.
  */
-export function recoverLog(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): Outcome<RecoveredLog> {
+export function recoverLog(
+  files: Files,
+  dir: string,
+  hasher: Hasher,
+  record: CheckpointRecord,
+): Verified<RecoveredLog> {
   // Create the file now if it is missing, because a truncation must also work on a full disk.
   const slots = SlotFile.open(files, dir, truncationFile, SlotKind.truncation, hasher);
   if (!slots.ok) return failed(`${slots.error}. ${repairAdvice}`);
@@ -78,7 +83,7 @@ export function newestAt(files: Files, dir: string, { segment, position }: LogEn
 /** Durably records a truncation that is about to begin, or else the newest segment. Throws FileError. */
 export function saveLogEnd({ files, dir, hasher }: Disk, state: Truncation | NewestSegment): void {
   const slots = SlotFile.open(files, dir, truncationFile, SlotKind.truncation, hasher);
-  assert(slots.ok, "the file was whole when the node started");
+  verifyStored(slots.ok, "the truncation record is still whole");
   slots.value.save(encodeTruncation(state));
   slots.value.close();
 }
@@ -93,11 +98,11 @@ function recoverEntries(
   hasher: Hasher,
   record: CheckpointRecord,
   saved: Truncation | NewestSegment | null,
-): Outcome<RecoveredLog> {
+): Verified<RecoveredLog> {
   const truncation = isTruncation(saved) ? saved : null;
   const ids = segmentIdsOf(files.list(logDir(dir))).filter((id) => id >= record.segment);
   if (record.position > 0 && ids[0] !== record.segment)
-    return failed(
+    return damaged(
       `segment ${record.segment} of the log, where the checkpoint ends, is missing. Nothing was changed. ${repairAdvice}`,
     );
   const reader = new SegmentReader(files, dir);
@@ -110,13 +115,13 @@ function recoverEntries(
   }
   const log = recovery.finish();
   if (truncation !== null && log.entries.lastIndex !== truncation.index)
-    return failed(
+    return damaged(
       `the log was to be cut after entry ${truncation.index}, but ends at entry ${log.entries.lastIndex}. Nothing was changed. ${repairAdvice}`,
     );
   if (saved !== null && "sizeBytes" in saved && saved.segment >= record.segment) {
     const isBlank = log.end.segment === saved.segment && log.end.position === 0;
     if ((isBlank ? 0 : (sizeOf(files, segmentPath(dir, saved.segment)) ?? 0)) < saved.sizeBytes)
-      return failed(
+      return damaged(
         `segment ${saved.segment} of the log, which has its newest entries, is missing or incomplete. Nothing was changed. ${repairAdvice}`,
       );
   }
@@ -131,25 +136,25 @@ function recoverEntries(
 }
 
 /** Checks that the files that the checkpoint record and the log refer to exist, and that none is ahead of the log. */
-function checkDir(files: Files, dir: string, record: CheckpointRecord, log: RecoveredLog): Outcome<null> {
+function checkDir(files: Files, dir: string, record: CheckpointRecord, log: RecoveredLog): Verified<null> {
   const { lastIndex } = log.entries;
   if (lastIndex < record.target) {
     const ends = `the log ends at entry ${lastIndex}, but entry ${record.target} was committed before`;
-    return failed(`${ends}: its end is damaged or missing. Nothing was changed. ${repairAdvice}`);
+    return damaged(`${ends}: its end is damaged or missing. Nothing was changed. ${repairAdvice}`);
   }
   const sizeBytes = sizeOf(files, `${dir}/${databaseFile}`);
   if (record.index === 0 && record.target === 0) {
     if (sizeBytes !== null && sizeBytes > 0)
-      return failed(
+      return damaged(
         `${databaseFile} exists, but has no checkpoint record: load it through the API instead. Nothing was changed. ${repairAdvice}`,
       );
   } else if (sizeBytes === null || (record.target === record.index && sizeBytes < record.pageCount * record.pageSize))
-    return failed(
+    return damaged(
       `${databaseFile} is shorter than its checkpoint says, or missing. Nothing was changed. ${repairAdvice}`,
     );
   for (const { image } of log.frames) {
     if (image !== null && !files.exists(`${dir}/${image}`))
-      return failed(`the file ${image}, which the log refers to, is missing. Nothing was changed. ${repairAdvice}`);
+      return damaged(`the file ${image}, which the log refers to, is missing. Nothing was changed. ${repairAdvice}`);
   }
   return done(null);
 }
@@ -200,7 +205,7 @@ export function markEnd(handle: FileHandle, hasher: Hasher, { segment, position 
   const start = new Uint8Array(segmentHeaderBytes);
   handle.readAt(start, 0);
   const header = decodeSegmentHeader(start, segment, hasher);
-  assert(typeof header === "object", `segment ${segment} of the log has a header`);
+  verifyStored(typeof header === "object", `segment ${segment} of the log has a header`);
   if (position + entryHeaderBytes <= handle.sizeBytes())
     handle.writeAt(encodeEndMark(segment, position, header.salt, hasher), position);
 }

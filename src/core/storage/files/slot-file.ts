@@ -1,4 +1,4 @@
-import { assert, done, equalBytes, failed, type Hasher, type Outcome } from "../../base/mod.ts";
+import { assert, done, equalBytes, type Hasher, type Verified } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
 import {
   decodeSlots,
@@ -39,7 +39,7 @@ export class SlotFile {
    * syncing or hit a full disk. Preallocates both slots, so that a full disk doesn't prevent a node from voting. The
    * error says why the value is unusable. Throws FileError.
    */
-  static open(files: Files, dir: string, name: string, kind: SlotKind, hasher: Hasher): Outcome<SlotFile> {
+  static open(files: Files, dir: string, name: string, kind: SlotKind, hasher: Hasher): Verified<SlotFile> {
     const path = `${dir}/${name}`;
     const isNew = !files.exists(path);
     const handle = files.open(path, "create");
@@ -47,7 +47,7 @@ export class SlotFile {
     const slot = decodeSlots(kind, bytes, hasher);
     if (!slot.ok) {
       handle.close();
-      return failed(`the file ${name} ${slot.error}`);
+      return { ...slot, error: `the file ${name} ${slot.error}` };
     }
     const file = new SlotFile(handle, kind, hasher, slot.value);
     try {

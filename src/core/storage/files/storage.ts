@@ -7,6 +7,7 @@ import {
   type Outcome,
   type SegmentId,
   type Term,
+  type Verified,
 } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import type { ChangeCounters } from "../../sql/sqlite/mod.ts";
@@ -168,7 +169,7 @@ export class Storage {
   }
 
   /** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
-  static open(options: StorageOptions): Outcome<Storage> {
+  static open(options: StorageOptions): Verified<Storage> {
     const opened = openDir(options);
     return opened.ok ? done(new Storage(options, opened.value)) : opened;
   }

@@ -1,4 +1,4 @@
-import { done, failed, type Hasher, type Outcome, type SegmentId } from "../../base/mod.ts";
+import { damaged, done, failed, type Hasher, type SegmentId, type Verified } from "../../base/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import {
   decodeEntryHeader,
@@ -87,7 +87,7 @@ export class LogRecovery {
    * Scans a segment's file. Begin with the segment of the starting point, or with the next one if it is missing.
    * `isLast` is true if there is no segment with a higher ID. The error is the reason why the log must not be used.
    */
-  scan(id: SegmentId, bytes: Uint8Array, isLast: boolean): Outcome<null> {
+  scan(id: SegmentId, bytes: Uint8Array, isLast: boolean): Verified<null> {
     const isContinued = id === this.#end.segment && this.#end.position > 0;
     const header = decodeSegmentHeader(bytes, id, this.#hasher);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -119,7 +119,7 @@ export class LogRecovery {
     };
   }
 
-  #scanEntries(segment: SegmentBytes): Outcome<null> {
+  #scanEntries(segment: SegmentBytes): Verified<null> {
     for (;;) {
       const { position } = this.#end;
       if (segment.id === this.#limit?.segment && position === this.#limit.position) return done(null);
@@ -155,7 +155,7 @@ export class LogRecovery {
   }
 
   /** Tells a torn last write from corruption. Corruption is followed by a later sync group or by an end mark. */
-  #checkTail(segment: SegmentBytes, position: number): Outcome<null> {
+  #checkTail(segment: SegmentBytes, position: number): Verified<null> {
     let isTorn = this.#stop.kind === "torn";
     for (const later of possibleEntryPositions(segment.view, segment.id, position)) {
       const header = decodeEntryHeader(segment, later, this.#hasher);
@@ -168,7 +168,7 @@ export class LogRecovery {
   }
 
   /** Handles a last segment without a header. That is a torn first write, unless a later group shows that it is corruption. */
-  #checkBlankSegment(id: SegmentId, view: DataView): Outcome<null> {
+  #checkBlankSegment(id: SegmentId, view: DataView): Verified<null> {
     let isTorn = false;
     for (const claimed of possibleEntryPositions(view, id, 0)) {
       if (groupStartAt(view, claimed) > 0) return this.#damaged(id, 0, "no header");
@@ -180,7 +180,7 @@ export class LogRecovery {
     return done(null);
   }
 
-  #addEntry(entry: VerifiedEntry, segment: SegmentId, position: number): Outcome<null> {
+  #addEntry(entry: VerifiedEntry, segment: SegmentId, position: number): Verified<null> {
     const { header, end } = entry;
     const { index, term } = header;
     const entryFrames = this.#frameIndexer.add(entry, segment);
@@ -202,8 +202,8 @@ export class LogRecovery {
     return `an unfinished write at byte ${position} of segment ${id}, after entry ${lastIndex} (${this.#stop.reason})`;
   }
 
-  #damaged(id: SegmentId, position: number, reason: string): Outcome<null> {
-    return failed(
+  #damaged(id: SegmentId, position: number, reason: string): Verified<null> {
+    return damaged(
       `the log is damaged at byte ${position} of segment ${id}, after entry ${this.#entries.lastIndex}: ${reason}. ` +
         `Later writes are intact, so this is not a torn write, and entries would be lost. Nothing was changed. ${repairAdvice}`,
     );

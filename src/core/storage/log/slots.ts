@@ -1,4 +1,4 @@
-import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
+import { damaged, done, failed, type Hasher, type Verified } from "../../base/mod.ts";
 import { getNatural, setNatural } from "./fields.ts";
 
 /**
@@ -56,7 +56,7 @@ interface FoundSlot extends Slot {
  * Returns the latest intact slot, or null if none was ever saved. A corrupt slot next to blank ones is a torn first
  * save. The error means that all saved values are corrupt.
  */
-export function decodeSlots(kind: SlotKind, bytes: Uint8Array, hasher: Hasher): Outcome<FoundSlot | null> {
+export function decodeSlots(kind: SlotKind, bytes: Uint8Array, hasher: Hasher): Verified<FoundSlot | null> {
   const slots = [0, 1, 2, 3].map((nth) =>
     decodeSlot(kind, bytes.subarray(nth * slotBytes, (nth + 1) * slotBytes), hasher),
   );
@@ -71,7 +71,7 @@ export function decodeSlots(kind: SlotKind, bytes: Uint8Array, hasher: Hasher): 
     return done({ ...newest, hasBothCopies: copies.length === 2 });
   }
   const isLost = (turn: number): boolean => slots[turn] === "damaged" || slots[turn + 2] === "damaged";
-  return isLost(0) && isLost(1) ? failed("is damaged in all of its copies") : done(null);
+  return isLost(0) && isLost(1) ? damaged("is damaged in all of its copies") : done(null);
 }
 
 function decodeSlot(kind: SlotKind, bytes: Uint8Array, hasher: Hasher): Slot | "blank" | "damaged" | "newer" {

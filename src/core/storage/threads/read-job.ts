@@ -55,7 +55,7 @@ export interface ReaderPoolEvents {
   /** Writes a line to the node's log. */
   log(text: string): void;
   /** The node cannot continue. */
-  failed(reason: string): void;
+  failed(reason: string, isDamage?: true): void;
 }
 
 /** Tells backups from statement requests. */

@@ -1,5 +1,12 @@
 import type { ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
-import { failureText, type RuntimePorts, type Timers, type WorkerHandle, type Workers } from "../../ports/mod.ts";
+import {
+  DamageError,
+  failureText,
+  type RuntimePorts,
+  type Timers,
+  type WorkerHandle,
+  type Workers,
+} from "../../ports/mod.ts";
 import type { StatementCollector } from "../../sql/statistics/mod.ts";
 import {
   type BackgroundData,
@@ -197,7 +204,11 @@ export class StorageThreads {
     try {
       run();
     } catch (error) {
-      this.#engineHandlers.failed({ type: "failed", reason: failureText(error) });
+      this.#engineHandlers.failed({
+        type: "failed",
+        reason: failureText(error),
+        ...(error instanceof DamageError && { isDamage: true }),
+      });
     }
   }
 

@@ -143,4 +143,4 @@ export type FromBackground =
   | { readonly type: "rows-lost"; readonly reason: string }
   | { readonly type: "rows-erased"; readonly isDone: boolean }
   | { readonly type: "measured"; readonly sizes: DirSizes }
-  | { readonly type: "failed"; readonly reason: string };
+  | { readonly type: "failed"; readonly reason: string; readonly isDamage?: true };

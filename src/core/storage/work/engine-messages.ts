@@ -271,7 +271,7 @@ export type FromEngine =
   /** Asks the background thread to preallocate this zero-filled segment. Reply with `spare` or `spare-failed`. */
   | { readonly type: "want-spare"; readonly path: string; readonly sizeBytes: number }
   /** The engine has failed permanently, and the node must stop. */
-  | { readonly type: "failed"; readonly reason: string }
+  | { readonly type: "failed"; readonly reason: string; readonly isDamage?: true }
   | { readonly type: "log-erased"; readonly isDone: boolean }
   | { readonly type: "pong" }
   | { readonly type: "stopped" };

@@ -1,4 +1,4 @@
-import type { RequestId } from "../../base/mod.ts";
+import { dataPaths, type RequestId } from "../../base/mod.ts";
 import { type Entropy, type FileHandle, type Files, randomHex } from "../../ports/mod.ts";
 
 /** Name of a database file that is being uploaded and is not yet verified. The engine deletes leftovers at the next start. */
@@ -48,3 +48,13 @@ export class ImageNames {
 
 /** Also true for the file of page hashes beside an image. */
 export const isImageName = (name: string): boolean => imagePattern.test(name);
+
+/** Deletes the database and the log that a damaged node has set aside. Throws FileError. */
+export function removeDamagedData(files: Files, dataDir: string): void {
+  const aside = dataPaths.damagedDir(dataDir);
+  for (const dir of [dataPaths.logDir(aside), dataPaths.changesDir(aside), aside]) {
+    const names = files.list(dir);
+    for (const name of names) files.remove(`${dir}/${name}`);
+    if (names.length > 0) files.syncDir(dir);
+  }
+}

@@ -1,6 +1,7 @@
 import type { PasswordChecked } from "../../auth/mod.ts";
-import { AssertionError, createHasher, done, type Outcome } from "../../base/mod.ts";
+import { AssertionError, createHasher, done, type Verified } from "../../base/mod.ts";
 import {
+  DamageError,
   FileError,
   type FileReply,
   failureText,
@@ -54,14 +55,14 @@ const replaceable: readonly WorkerRole[] = ["reader", "passwords", "files", "mod
  */
 export function runWorker(scope: WorkerScope, ports: ProgramPorts, end: (error: unknown) => void = raise): void {
   let hasFailed = false;
-  const fail = (reason: string): void => {
-    if (!hasFailed) scope.post({ type: "failed", reason } satisfies FromWorker);
+  const fail = (reason: string, isDamage: boolean): void => {
+    if (!hasFailed) scope.post({ type: "failed", reason, ...(isDamage && { isDamage }) } satisfies FromWorker);
     hasFailed = true;
   };
   const judge = (error: unknown): void => {
     const isFinal = error instanceof FileError || error instanceof AssertionError;
     if (replaceable.includes(scope.role) && !isFinal) end(error);
-    else fail(failureText(error));
+    else fail(failureText(error), error instanceof DamageError);
   };
   const listen = (receive: Receive): void =>
     scope.onMessage((message) => {
@@ -76,7 +77,7 @@ export function runWorker(scope: WorkerScope, ports: ProgramPorts, end: (error: 
   programs[scope.role as StorageRole](scope, ports, (message, transfer) => scope.post(message, transfer)).then(
     (started) => {
       if (started.ok) listen(started.value);
-      else fail(started.error);
+      else fail(started.error, "isDamage" in started);
     },
     judge,
   );
@@ -98,7 +99,7 @@ const importScriptWorker = async () => (await import("../../sql/extensions/mod.t
 /** The start function of each role. Each imports only its own worker's code, and the main thread imports none of it. */
 const programs: Record<
   StorageRole,
-  (scope: WorkerScope, ports: ProgramPorts, post: Post) => Promise<Outcome<Receive>>
+  (scope: WorkerScope, ports: ProgramPorts, post: Post) => Promise<Verified<Receive>>
 > = {
   engine: startEngine,
   reader: startReader,
@@ -127,7 +128,7 @@ function collectorOf({ slowMs }: StatementSettings, ports: ProgramPorts, post: P
   return new StatementCollector(ports, (rows) => post({ type: "statements", rows }), slowLog);
 }
 
-async function startEngine(scope: WorkerScope, own: ProgramPorts, post: Post): Promise<Outcome<Receive>> {
+async function startEngine(scope: WorkerScope, own: ProgramPorts, post: Post): Promise<Verified<Receive>> {
   const data = scope.data as EngineData;
   const ports = { ...own, files: countCalls(own.files, data.diskCalls) };
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).writer;
@@ -142,7 +143,7 @@ async function startEngine(scope: WorkerScope, own: ProgramPorts, post: Post): P
   return done((message) => worker.receive(message));
 }
 
-async function startReader(scope: WorkerScope, ports: ProgramPorts, post: Post): Promise<Outcome<Receive>> {
+async function startReader(scope: WorkerScope, ports: ProgramPorts, post: Post): Promise<Verified<Receive>> {
   const data = scope.data as ReaderData;
   const load = sqliteLoaders(data, ports, scriptPlace(scope, data.calls));
   const [sqlite, hasher, { ReaderWorker }] = await Promise.all([load.reader(), createHasher(), importReaderWorker()]);
@@ -151,7 +152,7 @@ async function startReader(scope: WorkerScope, ports: ProgramPorts, post: Post):
   return done((message) => worker.receive(message));
 }
 
-async function startBackground(scope: WorkerScope, ports: ProgramPorts, post: Post): Promise<Outcome<Receive>> {
+async function startBackground(scope: WorkerScope, ports: ProgramPorts, post: Post): Promise<Verified<Receive>> {
   const data = scope.data as BackgroundData;
   const [hasher, { backgroundWorker }] = await Promise.all([createHasher(), importBackgroundWorker()]);
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).reader;

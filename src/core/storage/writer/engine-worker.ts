@@ -1,4 +1,4 @@
-import { assert, failed, freeIfLong, type LogIndex, type Outcome } from "../../base/mod.ts";
+import { assert, failed, freeIfLong, type LogIndex, type Outcome, type Verified } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { hasNamedDatabases } from "../databases/mod.ts";
@@ -49,7 +49,7 @@ const passing: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>([
 ]);
 
 /** Opens and recovers the data directory for the engine worker. */
-export const openStorage = (parts: EngineParts): Outcome<Storage> =>
+export const openStorage = (parts: EngineParts): Verified<Storage> =>
   Storage.open({
     ...parts,
     transactionBytes: parts.memory.sizes.transactionBytes,

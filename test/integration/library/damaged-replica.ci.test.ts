@@ -1,0 +1,148 @@
+/** Read replicas and guests whose disks damage their data. */
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createHasher } from "../../../src/core/base/mod.ts";
+import { FileError } from "../../../src/core/ports/mod.ts";
+import { encodeSlot, SlotKind } from "../../../src/core/storage/log/mod.ts";
+import { administer, allRows, EmbeddedFleet, freeAddress, rowsOf, shows } from "../../support/embedded-fleet.ts";
+import { ports } from "../../support/this-runtime.ts";
+
+vi.setConfig({ testTimeout: 90_000 });
+const ballastBytes = 1_000_000;
+const roles = ["guest", "replica", "outbound-only replica"] as const;
+
+async function setUp(role: (typeof roles)[number] | "voter") {
+  const hubOptions = { raftAddr: await freeAddress() };
+  const { fleet, hub } = await EmbeddedFleet.start(hubOptions);
+  await hub.execute(`CREATE TABLE ballast AS SELECT randomblob(${ballastBytes}) AS data`);
+  const member = {
+    nodeId: "till",
+    join: [hubOptions.raftAddr],
+    clusterKey: fleet.path("key"),
+    level: "none",
+    raftNonVoter: role !== "voter",
+    ...(role === "outbound-only replica" ? { raftOutboundOnly: true } : { raftAddr: await freeAddress() }),
+  };
+  const start = (options: object = {}) =>
+    role === "guest" ? fleet.guest("till", options) : fleet.node("till", { ...member, ...options });
+  await (await start()).close();
+  const path = (name: string): string => fleet.path(`till/${name}`);
+  const spoil = (name: string, from?: number, until?: number): void =>
+    writeFileSync(path(name), readFileSync(path(name)).fill(7, from, until), { flag: "r+" });
+  return { fleet, hub, hubOptions, start, path, spoil };
+}
+
+test.for(roles)("the %s that finds damage at the start opens with a whole copy", async (role) => {
+  const { fleet, hub, start, path, spoil } = await setUp(role);
+  const faults = {
+    log: () => rmSync(path("log"), { recursive: true }),
+    checkpoint: () => spoil("checkpoint"),
+    identity: () => spoil("raft/node.json"),
+    ...(role === "guest" && {
+      hardState: () => spoil("hard-state"),
+      commitMark: () => spoil("committed"),
+      sums: () => spoil("db.sums"),
+    }),
+  };
+  fleet.link.bytes = 0;
+  for (const [name, fault] of Object.entries(faults)) {
+    fault();
+    const till = await start();
+    expect(await rowsOf(till), name).toBe(await rowsOf(hub));
+    await hub.execute("INSERT INTO t VALUES(?)", name);
+    await shows(till, `${await rowsOf(hub)}`);
+    await till.close();
+  }
+  expect(fleet.link.bytes).toBeLessThan(ballastBytes / 5);
+  expect(readdirSync(path("damaged"), { recursive: true, withFileTypes: true }).filter((one) => one.isFile())).toEqual(
+    [],
+  );
+  rmSync(path("db.sqlite"));
+  expect(await rowsOf(await start(role === "guest" ? {} : { join: [] }))).toBe(await rowsOf(hub));
+});
+
+test("a guest whose read meets a bad page goes on, with its live queries", async () => {
+  const { hub, start, spoil } = await setUp("guest");
+  spoil("db.sqlite", 500_000, 500_010);
+  const till = await start();
+  const live = till.live(allRows)[Symbol.asyncIterator]();
+  await live.next();
+  const sql = "SELECT hex(substr(data, 450000, 60000)) AS part FROM ballast";
+  await expect(till.query(sql)).rejects.toThrow("is corrupt");
+  expect(await till.query(sql)).toEqual(await hub.query(sql));
+  await hub.execute("INSERT INTO t VALUES('new')");
+  await expect.poll(async () => (await live.next()).value, { timeout: 30_000 }).toEqual([{ xs: "old new" }]);
+});
+
+test("a replica whose next entry changes a bad page goes on", async () => {
+  const { hub, start, spoil } = await setUp("replica");
+  spoil("db.sqlite", 5000, 5010);
+  const till = await start();
+  await hub.execute("INSERT INTO t VALUES('new')");
+  await shows(till, "old new");
+});
+
+test("without its hub, a damaged replica serves nothing and destroys nothing", async () => {
+  const { fleet, hub, hubOptions, start, path, spoil } = await setUp("outbound-only replica");
+  await hub.close();
+  spoil("db.sqlite", 5000, 5010);
+  const before = readFileSync(path("db.sqlite"));
+  const till = await start();
+  await expect(rowsOf(till)).rejects.toThrow("is corrupt");
+  await expect(rowsOf(till)).rejects.toMatchObject({
+    code: "UNAVAILABLE",
+    message: expect.stringContaining("damaged"),
+  });
+  expect(readFileSync(path("damaged/db.sqlite")).equals(before)).toBe(true);
+  fleet.copy("till", "clone");
+  await expect(fleet.node("clone")).rejects.toThrow("whose copy was damaged");
+  await fleet.hub("hub", hubOptions);
+  await shows(till, "old");
+});
+
+test("a voter keeps its damaged data, whatever its flags say", async () => {
+  const { fleet, start, path, spoil } = await setUp("voter");
+  await (await start({ raftNonVoter: true })).close();
+  spoil("hard-state");
+  await expect(start({ raftNonVoter: true })).rejects.toThrow("is damaged");
+  await expect(fleet.guest("till")).rejects.toThrow("is damaged");
+  expect(existsSync(path("damaged"))).toBe(false);
+});
+
+test("a newer format is no damage", async () => {
+  const { start, path } = await setUp("guest");
+  const slot = { sequence: 0, payload: new Uint8Array(64).fill(99) };
+  writeFileSync(path("hard-state"), encodeSlot(SlotKind.hardState, slot, await createHasher()));
+  await expect(start()).rejects.toThrow("newer version");
+  expect(existsSync(path("damaged"))).toBe(false);
+});
+
+test("an erasure deletes the copy that a member has kept", async () => {
+  const { hub, start, path } = await setUp("replica");
+  writeFileSync(path("replaced.sqlite"), "");
+  await start();
+  await administer(hub, "/databases/shop", "{}");
+  await administer(hub, "/databases/shop", "", "DELETE");
+  expect(existsSync(path("replaced.sqlite"))).toBe(true);
+  await administer(hub, "/erase", "");
+  expect(existsSync(path("replaced.sqlite"))).toBe(false);
+});
+
+test("a contradicted guest catches up although its disk fills while it saves the old copy", async () => {
+  const { fleet, hub, hubOptions, path } = await setUp("guest");
+  const { files } = ports;
+  const open = files.open.bind(files);
+  const disk = vi.spyOn(files, "open").mockImplementation((name, mode) => {
+    if (name.endsWith("replaced.new")) throw new FileError("ENOSPC", "no space left on device");
+    return open(name, mode);
+  });
+  onTestFinished(() => disk.mockRestore());
+  const till = await fleet.guest("till");
+  fleet.copy("hub", "image");
+  await till.execute("INSERT INTO t VALUES('lost')");
+  await hub.close();
+  await fleet.hub("image", hubOptions);
+  await shows(till, "old");
+  expect(fleet.lines.join()).toContain("no room to keep");
+  expect(existsSync(path("replaced.sqlite"))).toBe(false);
+});
