@@ -36,6 +36,7 @@ export class EdgeCluster {
   readonly logBytes = new Map<string, number>();
   readonly checkpointIndexes = new Map<string, number>();
   requests = 0;
+  #trustsDisks = true;
   readonly #lines: SlowLine[] = [];
   readonly #copies: RowCopies;
 
@@ -111,9 +112,9 @@ export class EdgeCluster {
     await this.post(this.leader, "/db/execute", [sql]);
   }
 
-  async until(property: string, holds: () => boolean): Promise<void> {
+  async until(property: string, holds: () => boolean | Promise<boolean>): Promise<void> {
     const endMs = this.sim.nowMs + waitMsMax;
-    while (!holds()) {
+    while (!(await holds())) {
       if (this.sim.nowMs > endMs) throw new Violation(property, `not after ${waitMsMax} ms`);
       await this.sim.sleep(100);
     }
@@ -131,6 +132,12 @@ export class EdgeCluster {
     );
   }
 
+  /** Stops checking Raft's properties, which assume that disks keep what they have synced. */
+  distrustDisks(): void {
+    watchNodes(null);
+    this.#trustsDisks = false;
+  }
+
   close(): void {
     watchNodes(null);
     for (const node of this.nodes) if (node.isUp) node.kill();
@@ -146,9 +153,10 @@ export class EdgeCluster {
       faulted: () => undefined,
       ended: () => safety.ended(name),
       written: (path, bytes, position) =>
+        this.#trustsDisks &&
         safety.written(name, path, bytes, position, (from, length) => node.disk.part(path, from, length)),
-      synced: (path) => safety.synced(name, path),
-      engineOutput: (message) => safety.engineOutput(name, message),
+      synced: (path) => this.#trustsDisks && safety.synced(name, path),
+      engineOutput: (message) => this.#trustsDisks && safety.engineOutput(name, message),
       logged: (line) => {
         if (givingUp.test(line)) this.givenUp.push(`${name}: ${line}`);
       },

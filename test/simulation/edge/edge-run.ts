@@ -5,10 +5,13 @@
 import { sampleBytes } from "../../../src/core/peers/transport/link-gauge.ts";
 import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
+import type { SimulatedNode } from "../harness/simulated-node.ts";
 import type { Simulation } from "../harness/simulation.ts";
+import { textOf } from "../sql/cluster.ts";
 import { check, checkBounds, checkBytes, checkCheckpoint, checkTransfer } from "./edge-checks.ts";
 import { EdgeCluster } from "./edge-cluster.ts";
 import { drawEdgeOptions } from "./edge-options.ts";
+import { failCard, startChecked } from "./failing-card.ts";
 
 /** A row fills one page. */
 const rowBytes = 4096;
@@ -17,6 +20,7 @@ const churnRows = 60;
 const episodesPerRun = 4;
 const runMsMax = 7_200_000;
 const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, a)", "CREATE TABLE notes (a)"];
+const rowEnds = "SELECT group_concat(hex(substr(a, -4))) FROM t";
 const rewrite = (rows: number): string => `UPDATE t SET a = randomblob(${blobBytes}) WHERE id <= ${rows}`;
 
 export class EdgeRun {
@@ -82,6 +86,38 @@ export class EdgeRun {
       await this.#compare();
       this.#sim.coverage.hit(`slow link: ${name}`);
     }
+    if (this.#cluster.options.device !== "voter") await this.#failCards();
+  }
+
+  /** Comes last, because Raft's properties can't be checked afterwards. */
+  async #failCards(): Promise<void> {
+    const cluster = this.#cluster;
+    const { device, leader, hubs } = cluster;
+    const rng = this.#rng;
+    this.#sim.line("sim", "episode: failing cards");
+    cluster.distrustDisks();
+    for (const node of rng.shuffled([device, device, hubs.length === 1 ? leader : device])) {
+      const image = node.disk.clone();
+      for (let left = 10; left > 0; left--) await cluster.write(rewrite(rng.within(1, 4)));
+      await this.#sim.sleep(rng.wait(3000));
+      if (rng.chance(0.4)) await node.request({ method: "POST", target: "/snapshot", waitMsMax: 60_000 });
+      failCard(this.#sim, rng, node);
+      if (node === device) device.start();
+      else startChecked(node, image, this.#inspector.hasher);
+      await cluster.until("a replica ends up equal to its hub", async () => {
+        await this.#sim.sleep(2000);
+        const rows = await this.#rowsOf(device);
+        return rows !== null && rows === (await this.#rowsOf(leader));
+      });
+    }
+  }
+
+  /** Returns null if the node can't serve them now. */
+  async #rowsOf(node: SimulatedNode): Promise<string | null> {
+    const target = `/db/query?level=none&q=${encodeURIComponent(rowEnds)}`;
+    const text = textOf(await node.request({ method: "GET", target, waitMsMax: 60_000 }));
+    check(!text.includes("no such table"), "an empty database is never served as the copy", node.name);
+    return text.includes('"values"') ? text : null;
   }
 
   async #setUp(): Promise<void> {
@@ -264,7 +300,7 @@ export class EdgeRun {
   async #compare(): Promise<void> {
     const cluster = this.#cluster;
     await cluster.converged();
-    const queries = ["SELECT group_concat(hex(substr(a, -4))) FROM t", "SELECT count(*) FROM notes"];
+    const queries = [rowEnds, "SELECT count(*) FROM notes"];
     const answers = await Promise.all(cluster.nodes.map((node) => cluster.post(node, "/db/query?level=none", queries)));
     check(new Set(answers).size === 1, "all nodes have the same database", "their rows differ");
   }

@@ -8,6 +8,7 @@ import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
 import { check } from "../edge/edge-checks.ts";
 import { edgeSizes } from "../edge/edge-options.ts";
+import { failCard, startChecked } from "../edge/failing-card.ts";
 import type { HttpReply } from "../harness/simulated-http.ts";
 import type { SimulatedNode } from "../harness/simulated-node.ts";
 import type { Simulation } from "../harness/simulation.ts";
@@ -87,7 +88,7 @@ export class GuestRun {
     const lying = Object.entries(lies).map(([name, lie]) => [name, () => this.#endure(name, lie)] as const);
     const rng = this.#rng;
     const episodes = [...rng.shuffled(faults).slice(0, rounds), ...rng.shuffled(lying).slice(0, rounds)];
-    for (const [name, play] of rng.shuffled(episodes)) {
+    for (const [name, play] of [...rng.shuffled(episodes), ["failing cards", () => this.#failCards()] as const]) {
       this.#sim.line("sim", `episode: ${name}`);
       await play();
       await this.#compare();
@@ -246,6 +247,29 @@ export class GuestRun {
     await fleet.reachLeader(fleet.hubs);
     for (let left = this.#rng.pick([0, 40]); left > 0; left--) await this.#sell(fleet.leader);
     for (const guest of absent) guest.start();
+  }
+
+  async #failCards(): Promise<void> {
+    const fleet = this.#fleet;
+    const rng = this.#rng;
+    const [hub, ...others] = fleet.hubs;
+    const image = hub.disk.clone();
+    for (let left = 10; left > 0; left--)
+      await fleet.fetch(hub, "/db/execute", [`UPDATE t SET a = randomblob(4000) WHERE rowid = ${left}`]);
+    await this.#sellInVain();
+    if (others.length === 0) {
+      failCard(this.#sim, rng, hub);
+      startChecked(hub, image, this.#inspector.hasher);
+    }
+    // A guest's second failure may come in the middle of its repair.
+    for (const guest of rng.shuffled([...fleet.guests, ...fleet.guests])) {
+      if (rng.chance(0.3)) await fleet.send(guest, "/snapshot", []);
+      failCard(this.#sim, rng, guest);
+      guest.start();
+      await this.#sim.sleep(rng.wait(1000));
+      const read = textOf(await fleet.send(guest, "/db/query?level=none", contents));
+      check(!read.includes("no such table"), "an empty database is never served as the copy", guest.name);
+    }
   }
 
   /** Makes writes that the hub is going to lose. */
