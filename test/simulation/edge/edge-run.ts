@@ -98,7 +98,7 @@ export class EdgeRun {
     cluster.distrustDisks();
     for (const node of rng.shuffled([device, device, hubs.length === 1 ? leader : device])) {
       const image = node.disk.clone();
-      for (let left = 10; left > 0; left--) await cluster.write(rewrite(rng.within(1, 4)));
+      for (let left = 10; left > 0; left--) await cluster.post(leader, "/db/execute", [rewrite(rng.within(1, 4))]);
       await this.#sim.sleep(rng.wait(3000));
       if (rng.chance(0.4)) await node.request({ method: "POST", target: "/snapshot", waitMsMax: 60_000 });
       failCard(this.#sim, rng, node);
