@@ -26,8 +26,8 @@ export interface DiskSpace {
   readonly totalBytes: number;
 }
 
-/** All modes but `read` also allow writing. The last two create a missing file: for its owner only, or as the umask allows. */
-export type OpenMode = "read" | "write" | "create" | "create-shared";
+/** All modes but `read` also allow writing. The last creates a missing file, for its owner only. */
+export type OpenMode = "read" | "write" | "create";
 
 export interface Files {
   open(path: string, mode: OpenMode): FileHandle;

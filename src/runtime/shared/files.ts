@@ -7,7 +7,6 @@ import { sleep } from "./clock.ts";
 import { drainPipe } from "./pipes.ts";
 import { type Fs, forWindows } from "./windows-files.ts";
 
-export const sharedFileMode = 0o644;
 export const privateFileMode = 0o600;
 const privateDirMode = 0o700;
 const isWindows = process.platform === "win32";
@@ -31,8 +30,7 @@ export class PosixFiles implements Files {
 
   open(path: string, mode: OpenMode): PosixFile {
     const flags = mode === "read" ? O_RDONLY : mode === "write" ? O_RDWR : O_RDWR | O_CREAT;
-    const permissions = mode === "create-shared" ? sharedFileMode : privateFileMode;
-    const descriptor = attempt(() => this.#withDescriptor(() => this.#fs.openSync(path, flags, permissions)));
+    const descriptor = attempt(() => this.#withDescriptor(() => this.#fs.openSync(path, flags, privateFileMode)));
     return new PosixFile(this.#fs, descriptor);
   }
 

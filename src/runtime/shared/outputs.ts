@@ -18,8 +18,9 @@ import {
   type Outputs,
 } from "../../core/ports/mod.ts";
 import { sleep } from "./clock.ts";
-import { attempt, privateFileMode, sharedFileMode } from "./files.ts";
+import { attempt, privateFileMode } from "./files.ts";
 
+const sharedFileMode = 0o644;
 const isWindows = process.platform === "win32";
 const copyBytes = 256 * 1024;
 const linksMax = 40;

@@ -150,14 +150,12 @@ export const filesCases = (files: Files, dir: string): Cases => ({
     failsWith("EEXIST", () => files.makeDir(join(tempDir, "c")));
     if (files.exists("/proc/self")) failsWith("ENOENT", () => files.makeDir("/proc/none/deep"));
   },
-  "new files and directories are owner-only, unless a file is opened with create-shared": () => {
+  "new files and directories are owner-only": () => {
     const tempDir = join(dir, "private");
     files.makeDir(join(tempDir, "inner"));
     files.open(join(tempDir, "own"), "create").close();
-    files.open(join(tempDir, "shared"), "create-shared").close();
-    writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
     const modeOf = (name: string): number => statSync(join(tempDir, name)).mode & 0o777;
-    assert.deepEqual([".", "inner", "own", "shared"].map(modeOf), [0o700, 0o700, 0o600, modeOf("usual")]);
+    assert.deepEqual([".", "inner", "own"].map(modeOf), [0o700, 0o700, 0o600]);
   },
   "files.link creates a hard link, and returns false if the name exists": () => {
     const [first, second] = [join(dir, "first"), join(dir, "second")];
