@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { statSync, writeFileSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { FileError, type FileHandle, type Files } from "../../../src/core/ports/mod.ts";
 import type { Cases } from "./verdicts.ts";
