@@ -157,9 +157,9 @@ export class Session {
     else this.note(text);
   }
 
-  /** Sends the next result to a file. */
+  /** Sends the next result to a file, which is emptied at once so that an old result is never taken for the new one. */
   once(path: string | null): void {
-    const file = path === null ? null : openOutput(this, path, "replace");
+    const file = path === null ? null : openOutput(this, path, "overwrite");
     this.#once?.close();
     this.#once = file;
   }

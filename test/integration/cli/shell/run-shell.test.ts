@@ -455,9 +455,9 @@ test.each([
   expect(readFileSync(file, "utf8")).toBe("old");
 });
 
-test(".once keeps the old file if the query fails", async () => {
+test.each(["SELECT no", "DELETE FROM log WHERE 0"])(".once leaves no stale result after %s", async (sql) => {
   const file = join(dir, "report.csv");
   writeFileSync(file, "old");
-  expect((await run([`.once ${file}`, "SELECT no"])).code).toBe(1);
-  expect(readFileSync(file, "utf8")).toBe("old");
+  await run([`.once ${file}`, sql]);
+  expect(readFileSync(file, "utf8")).toBe("");
 });
