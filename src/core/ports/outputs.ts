@@ -21,13 +21,11 @@ export const databaseCompanions = ["-wal", "-shm", "-journal"] as const;
 
 /** Writes users' files. Symbolic links are followed, and an existing file keeps its mode and owner. All calls throw `FileError`. */
 export interface Outputs {
-  /** Returns where a symbolic link leads, even if nothing is there. Any other path is returned as it is. */
-  targetOf(path: string): string;
   /** Empties a file at once, so that it can be read while it grows. */
   overwrite(path: string): Output;
   /** Leaves a file as it is until `finish`. */
   replace(path: string): Output;
-  /** Like `replace`, but also removes the old database's companions, replaces a read-only file, and leaves other hard links alone. */
+  /** Like `replace`, but also removes the old database's companions, replaces a read-only file or a symbolic link itself, and leaves other hard links alone. */
   replaceDatabase(path: string): DatabaseOutput;
   /** Creates a private temporary file where the replacement of `path` is built. */
   scratch(path: string): Pick<DatabaseOutput, "handle" | "close">;

@@ -78,6 +78,14 @@ function destinationOf(name: string): Destination {
   };
 }
 
+/** A database takes the place of a symbolic link, whose target may be another backup. Only links like `/dev/stdout` are followed. */
+function databaseDestinationOf(path: string): Destination {
+  if (!entryAt(path)?.isSymbolicLink()) return destinationOf(path);
+  const target = unless(["ELOOP", "ENOTDIR", "EACCES"], () => destinationOf(path));
+  if (target !== null && (target.isStream || descriptorPath.test(target.path))) return target;
+  return { path, stats: null, inherited: null, isStream: false };
+}
+
 class DirectOutput implements Output {
   readonly isStdout: boolean;
   readonly #descriptor: number;
@@ -293,7 +301,6 @@ class Draft implements DatabaseOutput {
 }
 
 export const outputsOf = (files: Files): Outputs => ({
-  targetOf,
   overwrite: (path) => new DirectOutput(destinationOf(path)),
   replace(path) {
     const destination = destinationOf(path);
@@ -306,6 +313,6 @@ export const outputsOf = (files: Files): Outputs => ({
       unless([...refusals, "ENOENT"], () => new Draft(files, destination, "file")) ?? new DirectOutput(destination)
     );
   },
-  replaceDatabase: (path) => new Draft(files, destinationOf(path), "database"),
-  scratch: (path) => new Draft(files, destinationOf(path), "scratch"),
+  replaceDatabase: (path) => new Draft(files, databaseDestinationOf(path), "database"),
+  scratch: (path) => new Draft(files, databaseDestinationOf(path), "scratch"),
 });

@@ -60,7 +60,15 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
     expect(seen).toEqual(["old", "new"]);
   });
 
-  test.each(["file", "missing"])("a symbolic link to the name %s is followed", (target) => {
+  test.runIf(how === "replaceDatabase").each(["file", "missing", "link", "."])("a link to %s is replaced", (target) => {
+    const { dir, path } = oldFile();
+    const link = join(dir, "link");
+    fs.symlinkSync(target, link);
+    saveText(outputs[how](link), "new");
+    expect([fs.lstatSync(link).isFile(), textOf(link), textOf(path)]).toEqual([true, "new", "old"]);
+  });
+
+  test.runIf(how === "replace").each(["file", "missing"])("a symbolic link to the name %s is followed", (target) => {
     const { dir } = oldFile();
     fs.symlinkSync(target, join(dir, "link"));
     saveText(outputs[how](join(dir, "link")), "new");

@@ -29,7 +29,7 @@ import { isOnlyForLibsql, verifyBackup } from "./verify-backup.ts";
 
 interface OutputFile {
   readonly draft: DatabaseOutput;
-  /** Absolute, and no symbolic link. */
+  /** Absolute. */
   readonly path: string;
   /** Whether a database of this name may be replaced. */
   readonly replaces: boolean;
@@ -100,7 +100,7 @@ async function carryOut(
   const reader = new ReplicaReader(place.value, identity, await createHasher(), ports, stopping.signal);
   if (output === null) return listStates(reader, place.value.name);
   const outputs = await ports.loadOutputs();
-  const path = outputs.targetOf(system.resolvePath(output));
+  const path = system.resolvePath(output);
   const fault =
     fileNameError(path, system.os) ??
     missingDir(ports.files, path) ??
