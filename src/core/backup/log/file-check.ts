@@ -3,10 +3,10 @@
  * doesn't show. Only recent files are at risk, and uploads wait for the check, so it has limits.
  */
 import { createHasher } from "../../base/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
-import { LtxReader } from "../../storage/ltx/mod.ts";
+import { type Clock, FileError } from "../../ports/mod.ts";
+import { LtxReader, newerVersionError } from "../../storage/ltx/mod.ts";
 import { beginsAsAge } from "../age/mod.ts";
-import { type BackupReplica, isUnreadable } from "./replica.ts";
+import { type BackupReplica, isIoError } from "./replica.ts";
 import { newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 
 const checkMsMax = 3_000;
@@ -35,14 +35,17 @@ interface ContentCheck {
 }
 
 function plainCheck(reader: LtxReader): ContentCheck {
+  let isNewer = false;
   return {
     accepts(chunk) {
+      if (isNewer) return true;
       reader.feed(chunk);
       let page = reader.next();
       while (page.ok && page.value !== null) page = reader.next();
-      return page.ok;
+      isNewer = !page.ok && page.error === newerVersionError;
+      return page.ok || isNewer;
     },
-    isWhole: () => reader.end().ok,
+    isWhole: () => isNewer || reader.end().ok,
   };
 }
 
@@ -93,8 +96,9 @@ export async function findDamage(files: readonly ReplicaFile[], deps: CheckDeps)
     try {
       if (await showsDamage(file, endMs, deps)) damaged.push({ ...file, isProven: true });
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
-      damaged.push({ ...file, isProven: false });
+      if (!(error instanceof FileError)) throw error;
+      if (isIoError(error)) damaged.push({ ...file, isProven: false });
+      else say(`could not check ${file.key} in ${replica.name}: ${error.message}`);
     }
     if (clock.monotonicMs() < endMs) continue;
     say(

@@ -5,6 +5,7 @@ import {
   type LtxHeader,
   ltxHeaderBytes,
   ltxName,
+  newerVersionError,
   parseLtxHeader,
   parseLtxName,
   readPageIndex,
@@ -66,11 +67,11 @@ interface ReplicaClaim {
 /** What the owner last said about itself. "running" promises a quick answer to a claim. Litestream and 0.3.0 say nothing, and 0.4.0 reads "quiet" as that. */
 export type Presence = "running" | "quiet" | "stopped";
 
-class DamagedFileError extends Error {}
+export class DamagedFileError extends Error {}
+class NewerFileError extends Error {}
 
-/** Whether an error is about one file's contents, as when a file system finds a wrong checksum, rather than about the store. */
-export const isUnreadable = (error: unknown): boolean =>
-  error instanceof DamagedFileError || (error instanceof FileError && error.code === "EIO");
+/** Whether an error may mean damage. A file system reports a wrong checksum in this way, but also a passing outage. */
+export const isIoError = (error: unknown): boolean => error instanceof FileError && error.code === "EIO";
 
 /** Waits for a write that shipping can do without. Returns false if the store refuses it. */
 async function isAccepted(write: Promise<unknown>): Promise<boolean> {
@@ -237,10 +238,10 @@ export class BackupReplica {
     return { ...checked(key, parseLtxHeader(label.bytes)), recipientsId: label.recipientsId };
   }
 
-  /** Resolves to null if the file is missing or its header is damaged. */
+  /** Resolves to null if the file is missing or its header can't be read. */
   intactHeader(file: FilePlace, signal: AbortSignal): Promise<StoredHeader | null> {
     return this.header(file, signal).catch((error: unknown) => {
-      if (isUnreadable(error)) return null;
+      if (error instanceof DamagedFileError || error instanceof NewerFileError || isIoError(error)) return null;
       throw error;
     });
   }
@@ -288,6 +289,14 @@ export class BackupReplica {
       files.map(({ key }) => key),
       signal,
     );
+  }
+
+  /** Gives a file a name that restores ignore. It is kept because a format that this version doesn't know also looks like damage. */
+  async setAside(file: ReplicaFile, signal: AbortSignal): Promise<void> {
+    const body = await this.contents(file, signal);
+    if (body === null) return;
+    await this.#place.store.put(`${file.key}.damaged`, body, {}, signal);
+    await this.remove([file], signal);
   }
 
   /** A missing file has no lines, and one that a power failure has zeroed has a single empty line. */
@@ -347,6 +356,7 @@ export const fileError = (key: string, fault: string): string =>
   `the file ${key} ${fault}. Move it away and try again: other files may lead to the same state`;
 
 function checked<T>(key: string, parsed: Outcome<T>): T {
-  if (!parsed.ok) throw new DamagedFileError(fileError(key, parsed.error));
-  return parsed.value;
+  if (parsed.ok) return parsed.value;
+  const message = fileError(key, parsed.error);
+  throw parsed.error === newerVersionError ? new NewerFileError(message) : new DamagedFileError(message);
 }

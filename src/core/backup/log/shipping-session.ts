@@ -279,10 +279,10 @@ export class ShippingSession {
   /** Called after a task, because the first one of a session that repairs is the snapshot. */
   async #endRepair(): Promise<void> {
     const { replica, report, signal } = this.#parts;
-    const useless = this.#damaged.filter(({ isProven }) => isProven);
+    const proven = this.#damaged.filter(({ isProven }) => isProven);
     this.#damaged = [];
     report.say(`${replica.name} can be restored again, except to restore points that needed a damaged file`);
-    await replica.remove(useless, signal);
+    for (const file of proven) await replica.setAside(file, signal);
   }
 
   /** Stores a file for the state of `newest`, which is the snapshot's state, and removes the files that it supersedes. */

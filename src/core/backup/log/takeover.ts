@@ -3,10 +3,21 @@ import type { CommittedEntry } from "../../service/mod.ts";
 import { type LtxHeader, type Txid, txidText } from "../../storage/ltx/mod.ts";
 import { type DamagedFile, findDamage } from "./file-check.ts";
 import type { Lineage } from "./lineage.ts";
-import type { BackupReplica, Presence, ReplicaOwner, SharedState, StoredHeader } from "./replica.ts";
+import {
+  type BackupReplica,
+  DamagedFileError,
+  isIoError,
+  type Presence,
+  type ReplicaOwner,
+  type SharedState,
+  type StoredHeader,
+} from "./replica.ts";
 import { changesLevel, newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 import type { ClaimState, Need, Succession } from "./succession.ts";
 import { decideTakeover, isFree, type ReplicaFacts } from "./takeover-rules.ts";
+
+/** How long I/O errors have to last before they count as damage. */
+const ioRetryMs = 30_000;
 
 /** The restore from the backup replica with which this process began. */
 export interface Restored {
@@ -96,6 +107,8 @@ export class Takeover {
   #uploadsWhenAcquired: number | null = null;
   /** Whether this process has checked the recent files and found no damage. */
   #isVerified = false;
+  /** The monotonic time from which each file's header has given I/O errors, by its key. */
+  readonly #failingSinceMs = new Map<string, number>();
 
   /** `start` is the database after the restore. */
   constructor(deps: TakeoverDeps, restored: Restored | null, start: Pick<CommittedEntry, "index" | "checksum"> | null) {
@@ -178,10 +191,28 @@ export class Takeover {
     if (!isOwn || !replica.mayLoseWrites) return replica.header(newest, signal);
     const earlier = files.filter((file) => file.level === changesLevel && file !== newest).reverse();
     for (const file of [newest, ...earlier]) {
-      const header = await replica.intactHeader(file, signal);
+      const header = await this.#headerUnlessDamaged(file);
       if (header !== null) return header;
     }
     return null;
+  }
+
+  /** An I/O error fails the attempt at first, because skipping a good file could hide that this database is behind the backup. */
+  async #headerUnlessDamaged(file: ReplicaFile): Promise<StoredHeader | null> {
+    const { replica, clock, signal } = this.#deps;
+    try {
+      const header = await replica.header(file, signal);
+      this.#failingSinceMs.delete(file.key);
+      return header;
+    } catch (error) {
+      if (!replica.mayLoseWrites) throw error;
+      if (error instanceof DamagedFileError) return null;
+      if (!isIoError(error)) throw error;
+      const sinceMs = this.#failingSinceMs.get(file.key) ?? clock.monotonicMs();
+      this.#failingSinceMs.set(file.key, sinceMs);
+      if (clock.monotonicMs() - sinceMs < ioRetryMs) throw error;
+      return null;
+    }
   }
 
   /** `headless` are the files whose headers could not be read, which the check may not get to. */
@@ -198,11 +229,9 @@ export class Takeover {
     files: readonly ReplicaFile[],
     newest: StoredHeader | null,
   ): Promise<OwnedReplica> {
-    const { replica, succession, signal } = this.#deps;
+    const { replica, succession } = this.#deps;
     const snapshot = newestOf(files, snapshotLevel);
-    const snapshotHeader =
-      snapshot &&
-      (await (replica.mayLoseWrites ? replica.intactHeader(snapshot, signal) : replica.header(snapshot, signal)));
+    const snapshotHeader = snapshot && (await this.#headerUnlessDamaged(snapshot));
     const needsReencryption = replica.needsReencryption([newest, snapshotHeader]);
     const skipped = files.filter(({ level, last }) => level === changesLevel && last > (newest?.last ?? 0));
     const damaged = await this.#damageIn(

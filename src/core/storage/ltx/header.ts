@@ -65,6 +65,7 @@ export interface FoundHeader extends LtxHeader {
 }
 
 export const ltxHeaderBytes = 100;
+export const newerVersionError = "was written by a newer version";
 
 const magic = 0x4c545831; // "LTX1"
 const noDatabaseChecksums = 2;
@@ -119,7 +120,7 @@ export function parseLtxHeader(bytes: Uint8Array): Outcome<FoundHeader> {
   const natural = (position: number): number => Number(view.getBigUint64(position));
   const flags = view.getUint32(at.flags);
   if (view.getUint32(at.magic) !== magic) return failed("is not an LTX file");
-  if ((flags & ~noDatabaseChecksums) !== 0) return failed("was written by a newer version");
+  if ((flags & ~noDatabaseChecksums) !== 0) return failed(newerVersionError);
   const [pageSize, pageCount] = [view.getUint32(at.pageSize), view.getUint32(at.pageCount)];
   const [first, last, timeMs] = [natural(at.firstTxid), natural(at.lastTxid), natural(at.timeMs)];
   const isValid = isPageSize(pageSize) && pageCount > 0 && first > 0 && first <= last;

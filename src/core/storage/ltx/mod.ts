@@ -5,6 +5,7 @@ export {
   type LtxTimes,
   ltxHeaderBytes,
   ltxName,
+  newerVersionError,
   parseLtxHeader,
   parseLtxName,
   parseTxid,

@@ -25,7 +25,7 @@ test.each([
   [keyOf(9, 1), 200],
 ])("%s with zeros from byte %i on is reported until a snapshot has replaced it", async (key, from) => {
   const { store, log } = await directory();
-  store.objects.get(key)?.bytes.fill(0, from);
+  const bytes = store.objects.get(key)?.bytes.fill(0, from);
   store.next = (call) => (call.startsWith("put ltx/9") ? "refused" : "answered");
   const { shipper } = ship(store, copyOf(log, 3, 0).node);
   await time.pass(2_000);
@@ -35,6 +35,7 @@ test.each([
   await time.pass(32_000);
   expect(shipper.status).not.toHaveProperty("error");
   expect([restore(store, 4), store.objects.has(key)]).toEqual([log.states[3], false]);
+  expect(store.objects.get(`${key}.damaged`)?.bytes).toEqual(bytes);
   await shipper.finish(0);
 });
 
@@ -42,8 +43,40 @@ test("a file that the disk can't read is replaced by a snapshot, but not removed
   const { store, log } = await directory();
   store.next = (call) => (call === `get ${keyOf(0, 3)}` ? Promise.reject(new FileError("EIO", "EIO")) : "answered");
   const { shipper } = ship(store, copyOf(log, 3, 0).node);
-  await time.pass(2_000);
+  await time.pass(70_000);
   expect([store.names("ltx/9/").length, store.objects.has(keyOf(0, 3))]).toEqual([2, true]);
+  await shipper.finish(0);
+});
+
+test("a passing I/O error does not hide that the node is behind its backup", async () => {
+  const { store, log } = await directory();
+  store.next = (call) => (call.startsWith("get ltx/") ? Promise.reject(new FileError("EIO", "EIO")) : "answered");
+  const { shipper } = ship(store, copyOf(log, 2, 0).node);
+  await time.pass(2_000);
+  store.next = () => "answered";
+  await time.pass(32_000);
+  expect(store.objects.has(keyOf(0, 4))).toBe(false);
+  expect(shipper.status.error).toContain("is behind the backup");
+  await shipper.finish(0);
+});
+
+test("another error in reading an earlier file does not stop uploads", async () => {
+  const { store, log } = await directory();
+  store.next = (call) => (call === `get ${keyOf(0, 2)}` ? Promise.reject(new FileError("EACCES", "no")) : "answered");
+  const { shipper } = ship(store, copyOf(log, 3, 0).node);
+  await time.pass(2_000);
+  expect(shipper.status).toMatchObject({ shipping: true, failures: 0, last_txid: 3 });
+  await shipper.finish(0);
+});
+
+test.each([2, 3])("file %i is not damaged if a newer version wrote it", async (txid) => {
+  const { store, log } = await directory();
+  const flagsEndAt = 7;
+  store.objects.get(keyOf(0, txid))?.bytes.set([6], flagsEndAt);
+  const before = store.names("ltx/");
+  const { shipper } = ship(store, copyOf(log, 3, 0).node);
+  await time.pass(2_000);
+  expect(store.names("ltx/")).toEqual(before);
   await shipper.finish(0);
 });
 
