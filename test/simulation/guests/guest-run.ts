@@ -41,6 +41,8 @@ export class GuestRun {
   /** The name of each honest guest's token. */
   readonly #tokens = new Map<SimulatedNode, string>();
   readonly #acknowledged: number[] = [];
+  /** Any client's open transaction holds back the log until `-tx-idle-max`, so none begins while the cost of copies is measured. */
+  #isMeasuringLog = false;
   #lastSale = 0;
   #lastForwardId = 0n;
   entries = 0;
@@ -133,7 +135,7 @@ export class GuestRun {
       () => fleet.send(node, "/db/execute?queue&wait", [sql]),
       () => fleet.send(node, "/db/request", [sql], { headers: { "idempotency-key": `sale-${sale}` } }),
       () => fleet.send(node, "/v2/pipeline", { requests: [{ type: "execute", stmt: { sql } }, { type: "close" }] }),
-      () => this.#transact(node, sql),
+      () => (this.#isMeasuringLog ? fleet.send(node, "/db/execute", [sql]) : this.#transact(node, sql)),
     ])();
     this.#sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
     if (!isSuccess(reply)) return false;
@@ -280,6 +282,7 @@ export class GuestRun {
 
   async #churn(writes: number): Promise<void> {
     const fleet = this.#fleet;
+    this.#isMeasuringLog = true;
     for (let left = writes; left > 0; left--) {
       await fleet.fetch(fleet.leader, "/db/execute", ["UPDATE t SET a = randomblob(4000)"]);
       await this.#sim.sleep(400);
@@ -292,6 +295,7 @@ export class GuestRun {
         );
       }
     }
+    this.#isMeasuringLog = false;
   }
 
   async #endure(name: string, lie: (stage: Stage) => Promise<void>): Promise<void> {
