@@ -153,6 +153,7 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/databases",
       "base",
       "ports",
+      "sql/extensions",
       "sql/sqlite",
       "sql/vectors",
       "sql/words",

@@ -2,6 +2,7 @@
 export { type ModuleDescription, ModuleThread } from "./module-thread.ts";
 export {
   addedFunctions,
+  allPackFunctions,
   type ExtensionFile,
   type Extensions,
   extensionFunctions,

@@ -25,6 +25,11 @@ const packs: Readonly<Record<ExtensionPack, () => Promise<readonly AddedFunction
   vector: async () => (await import("./vector.ts")).vectorFunctions,
 };
 
+/** Returns the functions of every pack. */
+export async function allPackFunctions(): Promise<readonly AddedFunction[]> {
+  return (await Promise.all(Object.values(packs).map((load) => load()))).flat();
+}
+
 /** Returns the functions of some packs, for one thread. */
 export async function extensionFunctions(names: readonly ExtensionPack[]): Promise<readonly AddedFunction[]> {
   return (await Promise.all(names.map((name) => packs[name]()))).flat();

@@ -1,6 +1,7 @@
 import { createHasher, done, failed, type Outcome, parentOf } from "../../base/mod.ts";
 import { FileError, type FileHandle, type Files, type RuntimePorts } from "../../ports/mod.ts";
-import { loadSqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { allPackFunctions } from "../../sql/extensions/mod.ts";
+import { type AddedFunction, loadSqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { vectorBuiltIns } from "../../sql/vectors/mod.ts";
 import { findState, rebuildAll, type SalvagedState } from "../salvage/mod.ts";
 import { emptyFirstPage, openNameless, scratchDisks } from "../work/mod.ts";
@@ -84,20 +85,37 @@ function copyPages(pages: SalvagedState["pages"], output: FileHandle): void {
   }
 }
 
+/** The report names the functions that were called, because the node may have had its own functions of the same names. */
+function recordingCalls(added: AddedFunction, called: Set<string>): AddedFunction {
+  if (!("call" in added)) return added;
+  return {
+    ...added,
+    call: (...args) => {
+      called.add(added.name);
+      return added.call(...args);
+    },
+  };
+}
+
 async function rebuild(
   { ports, wasm, output, scratchDir }: Job,
   pages: SalvagedState["pages"],
 ): Promise<readonly string[]> {
+  const called = new Set<string>();
   const sqlite = await loadSqlite(wasm, {
     clock: ports.clock,
     entropy: ports.entropy,
     builtIns: vectorBuiltIns,
+    functions: (await allPackFunctions()).map((added) => recordingCalls(added, called)),
     openScratchDisk: scratchDisks(ports, scratchDir),
     scratchBytesMax: Number.POSITIVE_INFINITY,
   });
   const scratch = openNameless(ports, scratchDir);
   try {
-    return rebuildAll(sqlite, pages, output, scratch);
+    const findings = rebuildAll(sqlite, pages, output, scratch);
+    if (called.size === 0) return findings;
+    const names = [...called].sort().join(", ");
+    return [...findings, `rebuilt: indexes and generated columns that call ${names}, with the built-in function packs`];
   } finally {
     sqlite.abandon();
     scratch.close();

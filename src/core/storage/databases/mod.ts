@@ -16,7 +16,7 @@ export { DatabasePages, pagesOf } from "./database-pages.ts";
 export { DatabaseRows, orUnusable, pgnoMax, rowOf, rowsOf, UnusableDatabase } from "./database-rows.ts";
 export { beginHiddenCopy, continueHiddenCopy, finishHiddenCopy } from "./hidden-copy.ts";
 export { attachedPages, NamedConnection, openOrUnusable, type ShownDatabase } from "./named-connection.ts";
-export { uint16At, uint32At } from "./packed-page.ts";
+export { uint16At, uint32At, unpackPage } from "./packed-page.ts";
 export { SchemaCache } from "./schema-cache.ts";
 export { SchemaPages } from "./schema-pages.ts";
 export { StoredSchema } from "./stored-schema.ts";

@@ -56,6 +56,8 @@ export class DamagedTrees {
   readonly areOrphansCurrent: boolean;
   /** Marks the pages whose use is known. Each is visited once, which also breaks cycles. */
   readonly #claimed: Uint8Array;
+  /** The lost pages at which walks have stopped, each with the root of its walk. */
+  readonly #skipped = new Map<number, number>();
 
   constructor(pages: DamagedPages) {
     this.pages = pages;
@@ -77,19 +79,31 @@ export class DamagedTrees {
     const gaps: (IdRange & { readonly depth: number })[] = [];
     let leafDepth = depthMax;
     const visit = (pgno: number, range: IdRange, depth: number): void => {
+      if (onLost === undefined && this.pages.lost.has(pgno) && this.#claimed[pgno] === 0) this.#skipped.set(pgno, root);
       const node = depth < depthMax ? this.#claimNode(pgno, onLost) : null;
       if (node === null) return void gaps.push({ ...range, depth });
       let { from } = range;
       for (const cell of node.cells) {
         if (cell.child !== null) visit(cell.child, { from, to: cell.rowId ?? range.to }, depth + 1);
         if (cell.rowId !== null) from = cell.rowId + 1n;
-        if (cell.payloadBytes > 0) onRow(this.#rowOf(cell, (next) => this.#claim(next)));
+        if (cell.payloadBytes > 0) onRow(this.#rowOf(cell, (next) => this.#claim(next, onLost)));
       }
       if (node.lastChild === null) leafDepth = depth;
       else visit(node.lastChild, { from, to: range.to }, depth + 1);
     };
     visit(root, allIds, 0);
     return gaps.map(({ from, to, depth }) => ({ from, to, mayHaveOrphans: depth < leafDepth }));
+  }
+
+  /** Passes on the rows that lost pages still show, which may be corrupt or of another state. Call it after all other walks. */
+  walkLost(onRow: (row: Row, root: number) => void): void {
+    for (const pgno of this.#skipped.keys()) this.#claimed[pgno] = 0;
+    for (const pgno of [...this.#skipped.keys(), ...this.pages.lost]) {
+      const root = this.#skipped.get(pgno) ?? pgno;
+      const ignore = (): void => undefined;
+      // A failed walk would claim an overflow page that a later row needs.
+      if (this.#peekNode(pgno, ignore) !== null) this.walk(pgno, (row) => onRow(row, root), ignore);
+    }
   }
 
   /** Yields the root and one row of each subtree that no walk has reached. The row is null if none can be read. */
@@ -108,7 +122,11 @@ export class DamagedTrees {
 
   #sample(root: TreeNode): Row | null {
     const seen = new Set<number>();
-    const peekOnce = (pgno: number): Uint8Array | null => (seen.size < seen.add(pgno).size ? this.#peek(pgno) : null);
+    const peekOnce = (pgno: number): Uint8Array | null => {
+      if (seen.has(pgno)) return null;
+      seen.add(pgno);
+      return this.#peek(pgno);
+    };
     const waiting: number[] = [];
     for (let node: TreeNode | null = root; ; ) {
       const cell = node?.cells.findLast(({ payloadBytes }) => payloadBytes > 0);
@@ -159,8 +177,8 @@ export class DamagedTrees {
     return node;
   }
 
-  #claim(pgno: number): Uint8Array | null {
-    const page = this.#peek(pgno);
+  #claim(pgno: number, onLost?: () => void): Uint8Array | null {
+    const page = this.#peek(pgno, onLost);
     this.#claimed[pgno] = 1;
     return page;
   }

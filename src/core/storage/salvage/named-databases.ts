@@ -8,7 +8,7 @@ import { partitionPoint } from "../../base/mod.ts";
 import type { FileHandle } from "../../ports/mod.ts";
 import { pgnoBits } from "../../sql/request/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
-import { catalogTables, DatabaseRows, newDatabaseShape, pgnoMax, rowOf, rowsOf } from "../databases/mod.ts";
+import { catalogTables, DatabaseRows, newDatabaseShape, pgnoMax, rowOf, rowsOf, unpackPage } from "../databases/mod.ts";
 import { allIds, type DamagedPages, DamagedTrees, type IdRange, includes } from "./damaged-trees.ts";
 import { NewDatabase } from "./new-database.ts";
 import { textOf, type Value } from "./records.ts";
@@ -34,6 +34,8 @@ const signatures = {
   sqlite_pages: { columns: "c1", where: `row_id > ${pgnoMax} AND hex(substr(c1, 5, 15)) = hex('SQLite format 3')` },
   sqlite_databases: { columns: "c1, c2, c3", where: `typeof(c2) IN ('null', 'integer') AND c3 GLOB '{*"identity":*}'` },
 } as const;
+
+const rowIdOf = (layer: number, pgno: number): bigint => (BigInt(layer) << BigInt(pgnoBits)) + BigInt(pgno);
 
 class NamedDatabases {
   readonly #source: DamagedPages;
@@ -145,7 +147,13 @@ class NamedDatabases {
       layers.map((layer) => rows.soundFirstPage(layer)?.length).find(Boolean) ?? newDatabaseShape.pageSize;
     const lost = new Set<number>(rows.pageCountOf(id) === null ? [1] : []);
     for (let pgno = 2; pgno <= pageCount; pgno++) if (this.#isLost(layers, pgno)) lost.add(pgno);
-    const readPage = (pgno: number, into: Uint8Array): void => void rows.readIfSound({ layers }, pgno, into);
+    const readPage = (pgno: number, into: Uint8Array): void => {
+      const versions = lost.has(pgno)
+        ? layers.map((layer) => this.#copied.unverifiedPages.get(rowIdOf(layer, pgno)))
+        : [];
+      const packed = versions.find((version) => version !== undefined);
+      if (packed === undefined || !unpackPage(packed, into)) rows.readIfSound({ layers }, pgno, into);
+    };
     const isProven = this.#source.isProven && this.#copied.schema.isWhole;
     return { ...newDatabaseShape, pageSize, pageCount, lost, isProven, readPage };
   }
@@ -155,7 +163,7 @@ class NamedDatabases {
     for (const layer of layers) {
       if (this.#rows.number(`SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`, layer, pgno) === 1)
         return false;
-      const id = (BigInt(layer) << BigInt(pgnoBits)) + BigInt(pgno);
+      const id = rowIdOf(layer, pgno);
       const range = missing[partitionPoint(0, missing.length, (at) => (missing[at] ?? allIds).to < id)];
       if (this.#baseless.has(layer) || (range !== undefined && includes(range, id))) return true;
     }

@@ -3,7 +3,8 @@
  *
  * A state is a base file with a run of log entries on top. Replaying is idempotent, so a run may begin before the checkpoint, which heals
  * pages that the checkpoint has lost. Each page has an expected hash, from the log or the base's hash file. A lost write can leave an old
- * page beside its old hash, so a state is only *proven* if the hashes add up to the rolling checksum of its last entry.
+ * page beside its old hash, so a state is only *proven* if the hashes add up to the rolling checksum of its last entry. Otherwise the
+ * hash file may itself be the damage, so it only counts against pages that are blank.
  */
 import { done, failed, type Hasher, type Outcome, present, segmentId } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
@@ -67,7 +68,7 @@ export function findState(files: Files, dir: string, hasher: Hasher): Outcome<Sa
       : doubtsAboutEnd(recovered);
   if (!pages.isProven)
     findings.push(
-      "uncertain: checksums can't confirm that all pages belong to one state, so any row may be missing, outdated or already deleted",
+      "uncertain: checksums can't confirm that all pages belong to one state, so any row may be missing, corrupt, outdated or already deleted",
     );
   return done({ pages, index, timeMs: frames.at(-1)?.leaderTimeMs ?? null, findings, close: () => disk.close() });
 }
@@ -150,17 +151,22 @@ function verifiedPages(disk: DamagedDisk, candidate: Candidate): DamagedPages {
   disk.read(`${disk.dir}/${sumsNameOf(candidate.base)}`, 0, new Uint8Array(expected.buffer));
   const page = new Uint8Array(pageSize);
   const lost = new Set<number>();
+  const disputed: number[] = [];
   let actualChecksum = 0n;
   for (let pgno = 1; pgno <= pageCount; pgno++) {
-    const wanted = replay(pgno, page) ?? expected[pgno - 1];
+    const logged = replay(pgno, page);
+    const wanted = logged ?? expected[pgno - 1];
     const actual = pageHash(disk.hasher, pgno, page);
     expected[pgno - 1] = wanted || actual;
     actualChecksum ^= actual;
-    if (expected[pgno - 1] !== actual) lost.add(pgno);
+    if (expected[pgno - 1] === actual) continue;
+    lost.add(pgno);
+    if (logged === null && page.some((byte) => byte !== page[0])) disputed.push(pgno);
   }
   const isExact = actualChecksum === checksum;
   if (isExact) lost.clear();
   const isProven = isExact || checksumOf(expected) === checksum;
+  if (!isProven) for (const pgno of disputed) lost.delete(pgno);
   return { pageSize, pageCount, lost, isProven, reservedBytes: 0, readPage: replay };
 }
 

@@ -35,6 +35,8 @@ export interface CopiedTables {
   /** For each table that was found, by its name in lower case, the ascending ranges in which rows may be missing. */
   readonly missing: ReadonlyMap<string, readonly IdRange[]>;
   readonly schema: DamagedSchema;
+  /** The packed pages of named databases that were found on lost pages, by their row ID in `sqlite_pages`. */
+  readonly unverifiedPages: ReadonlyMap<bigint, Uint8Array>;
 }
 
 /** Leaves the transaction of `target` open. */
@@ -85,7 +87,22 @@ class TableCopy {
     }
     const { isProven } = this.#source.pages;
     findings.push(...restoreRootless(target, schema, (table) => isProven && missing.get(table)?.length === 0));
-    return { findings, missing, schema };
+    const isComplete = schema.isWhole && [...missing.values()].every((ranges) => ranges.length === 0);
+    return { findings, missing, schema, unverifiedPages: isComplete ? new Map() : this.#keepUnverified(trees) };
+  }
+
+  /** Sets aside the rows of lost pages, and returns those that are pages of named databases. */
+  #keepUnverified(trees: readonly Tree[]): CopiedTables["unverifiedPages"] {
+    const byRoot = new Map(trees.map((tree) => [tree.root, tree]));
+    const pages = new Map<bigint, Uint8Array>();
+    this.#source.walkLost((row, root) => {
+      const tree = byRoot.get(root);
+      const [, data] = row.values;
+      if (tree?.name === "sqlite_pages" && row.rowId !== null && data instanceof Uint8Array) pages.set(row.rowId, data);
+      else if (tree === undefined || (tree.type === "table" && !isInternal(tree)))
+        this.#target.keepFound("checksum mismatch", tree?.name ?? null, root, row);
+    });
+    return pages;
   }
 
   /** Copies the header's settings, and begins the transaction. */
@@ -113,8 +130,7 @@ class TableCopy {
     }
     const range = tree.layout === null ? allIds : rangeOf(row);
     if (tree.lost.at(-1) !== range) tree.lost.push(range);
-    if (!tree.name.startsWith("sqlite_"))
-      this.#target.keepFound(row.isWhole ? "rejected" : "truncated", tree.name, tree.root, row);
+    if (!isInternal(tree)) this.#target.keepFound(row.isWhole ? "rejected" : "truncated", tree.name, tree.root, row);
   }
 
   #placeOrphans(broken: readonly Tree[]): void {
@@ -163,6 +179,7 @@ class TableCopy {
   }
 }
 
+const isInternal = ({ name }: Tree): boolean => name.startsWith("sqlite_");
 const rangeOf = ({ rowId }: Row): IdRange => (rowId === null ? allIds : { from: rowId, to: rowId });
 const ascending = (ranges: readonly IdRange[]): IdRange[] =>
   [...ranges].sort((left, right) => Number(left.from - right.from));

@@ -1,5 +1,6 @@
 import { expect } from "vitest";
 import { present } from "../../../../src/core/base/mod.ts";
+import { extensionFunctions } from "../../../../src/core/sql/extensions/mod.ts";
 import { type SqlConnection, textRows } from "../../../../src/core/sql/sqlite/mod.ts";
 import { createVectorIndex, vectorBuiltIns } from "../../../../src/core/sql/vectors/mod.ts";
 import { type SalvageReport, salvageDir } from "../../../../src/core/storage/background/dir-salvage.ts";
@@ -9,7 +10,7 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { fixedPorts, startSqlite, utf8, wasm } from "../../sql/sqlite/sqlite-fixture.ts";
 import { dir, firstTerm, hasher, mustDo, mustOpen, openStorage } from "../files/storage-fixture.ts";
 
-const sqlite = await startSqlite({ builtIns: vectorBuiltIns });
+const sqlite = await startSqlite({ builtIns: vectorBuiltIns, functions: await extensionFunctions(["crypto"]) });
 const options = { foreignKeys: false };
 export const pageSize = 4096;
 export const databasePath = `${dir}/db.sqlite`;

@@ -97,6 +97,41 @@ describe("salvage of damaged pages", () => {
     expect((await losing(history, history.pages("sqlite_autoindex_t_1", root))).content).toEqual(history.latest);
   });
 
+  test("generated columns and indexes may call the functions of built-in packs", async () => {
+    const history = new History();
+    history.write(`CREATE TABLE t(id, hash AS (hex(sha1(id))) STORED); CREATE UNIQUE INDEX hashed ON t(md5(id));
+      INSERT INTO t VALUES('a')`);
+    history.checkpoint();
+    const { content, findings } = await losing(history, history.pages("hashed", root));
+    expect(content).toEqual(history.latest);
+    expect(findings).toEqual([expect.stringMatching(/^rebuilt: .*md5, sha1/)]);
+  });
+
+  test.each([
+    { prefix: "", table: "item", text: "25".padStart(200, "0") },
+    { prefix: "copy/", table: "t", text: "xxx35" },
+  ])("one wrong bit in the table $table sets the rows of its page aside", async ({ prefix, table, text }) => {
+    const files = rich.withoutOldEntries();
+    const [leaf = 0] = rich.pages("item", "path = '/001/'");
+    files.flip(databasePath, Buffer.from(files.bytes(databasePath)).indexOf(text, (leaf - 1) * pageSize), 1);
+    const saved = await salvage(files);
+    expectHonest(rich, saved);
+    const found = saved.content.get(`${prefix}lost_and_found`) ?? [];
+    expect(found[0]).toContain(`"checksum mismatch","${table}"`);
+    expect(rich.latest.get(prefix + table)).toHaveLength(
+      found.length + (saved.content.get(prefix + table)?.length ?? 0),
+    );
+  });
+
+  test("a damaged hash file doesn't condemn intact pages", async () => {
+    const files = rich.withoutOldEntries();
+    files.put(`${dir}/db.sums`, new Uint8Array(pageSize).fill(0xff));
+    for (const pgno of rich.pages("audit", root)) zero(files, databasePath, (pgno - 1) * pageSize);
+    const { content, findings } = await salvage(files);
+    for (const table of ["item", "pair", "big", "copy/t"]) expect(content.get(table)).toEqual(rich.latest.get(table));
+    expect(findings).toContainEqual(expect.stringContaining("checksums can't confirm"));
+  });
+
   test("a leaf costs only its rows, and an overflow page only the end of its row", async () => {
     const pgnos = [...rich.pages("item", "path = '/001/'"), ...rich.pages("big", "pagetype = 'overflow' LIMIT 1")];
     const { findings, content } = await losing(rich, pgnos);
@@ -203,7 +238,10 @@ describe("salvage of damaged files", () => {
       findings: [],
       content: history.latest,
     });
-    expect((await salvage(reverted(bare, "db.sqlite"))).findings).toEqual([expect.stringContaining("row IDs up to 9")]);
+    expect((await salvage(reverted(bare, "db.sqlite"))).findings).toEqual([
+      expect.stringContaining("row IDs up to 9"),
+      expect.stringContaining('"checksum mismatch": 9'),
+    ]);
     expect((await salvage(reverted(bare, "db.sqlite", "db.sums"))).findings).toEqual([
       expect.stringContaining("already deleted"),
     ]);
