@@ -22,6 +22,8 @@ export interface Row {
   readonly values: readonly Value[];
   /** False if the last values are lost with an overflow page. */
   readonly isWhole: boolean;
+  /** All values of a row that is not whole, if its lost overflow pages can still be followed. */
+  readonly unverified?: readonly Value[];
 }
 
 /** Row IDs, including both ends. */
@@ -86,7 +88,7 @@ export class DamagedTrees {
       for (const cell of node.cells) {
         if (cell.child !== null) visit(cell.child, { from, to: cell.rowId ?? range.to }, depth + 1);
         if (cell.rowId !== null) from = cell.rowId + 1n;
-        if (cell.payloadBytes > 0) onRow(this.#rowOf(cell, (next) => this.#claim(next, onLost)));
+        if (cell.payloadBytes > 0) onRow(this.#claimRow(cell));
       }
       if (node.lastChild === null) leafDepth = depth;
       else visit(node.lastChild, { from, to: range.to }, depth + 1);
@@ -101,8 +103,7 @@ export class DamagedTrees {
     for (const pgno of [...this.#skipped.keys(), ...this.pages.lost]) {
       const root = this.#skipped.get(pgno) ?? pgno;
       const ignore = (): void => undefined;
-      // A failed walk would claim an overflow page that a later row needs.
-      if (this.#peekNode(pgno, ignore) !== null) this.walk(pgno, (row) => onRow(row, root), ignore);
+      this.walk(pgno, (row) => onRow(row, root), ignore);
     }
   }
 
@@ -121,12 +122,7 @@ export class DamagedTrees {
   }
 
   #sample(root: TreeNode): Row | null {
-    const seen = new Set<number>();
-    const peekOnce = (pgno: number): Uint8Array | null => {
-      if (seen.has(pgno)) return null;
-      seen.add(pgno);
-      return this.#peek(pgno);
-    };
+    const peekOnce = withoutCycles((pgno) => this.#peek(pgno));
     const waiting: number[] = [];
     for (let node: TreeNode | null = root; ; ) {
       const cell = node?.cells.findLast(({ payloadBytes }) => payloadBytes > 0);
@@ -139,7 +135,15 @@ export class DamagedTrees {
     }
   }
 
-  #rowOf({ rowId, local, overflow, payloadBytes }: Cell, read: (pgno: number) => Uint8Array | null): Row {
+  #claimRow(cell: Cell): Row {
+    const row = this.#rowOf(cell, (pgno) => this.#claim(pgno));
+    if (row.isWhole) return row;
+    const readAny = withoutCycles((pgno) => (pgno > 0 && pgno <= this.pages.pageCount ? this.#read(pgno) : null));
+    const { values, isWhole } = this.#rowOf(cell, readAny);
+    return isWhole ? { ...row, unverified: values } : row;
+  }
+
+  #rowOf({ rowId, local, overflow, payloadBytes }: Cell, read: PageReader): Row {
     const parts = [local];
     let next = overflow;
     for (let left = payloadBytes - local.length; left > 0; left -= this.usableBytes - pgnoBytes) {
@@ -177,8 +181,8 @@ export class DamagedTrees {
     return node;
   }
 
-  #claim(pgno: number, onLost?: () => void): Uint8Array | null {
-    const page = this.#peek(pgno, onLost);
+  #claim(pgno: number): Uint8Array | null {
+    const page = this.#peek(pgno);
     this.#claimed[pgno] = 1;
     return page;
   }
@@ -189,10 +193,25 @@ export class DamagedTrees {
       if (onLost === undefined) return null;
       onLost();
     }
+    return this.#read(pgno);
+  }
+
+  #read(pgno: number): Uint8Array {
     const page = new Uint8Array(this.pages.pageSize);
     this.pages.readPage(pgno, page);
     return page.subarray(0, this.usableBytes);
   }
+}
+
+type PageReader = (pgno: number) => Uint8Array | null;
+
+function withoutCycles(read: PageReader): PageReader {
+  const seen = new Set<number>();
+  return (pgno) => {
+    if (seen.has(pgno)) return null;
+    seen.add(pgno);
+    return read(pgno);
+  };
 }
 
 const childrenOf = ({ cells, lastChild }: TreeNode): readonly number[] =>

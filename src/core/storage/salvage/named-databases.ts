@@ -26,7 +26,9 @@ export function rebuildAll(
   const named = new NamedDatabases(pages, target, copied).rebuild(
     (pageSize) => new NewDatabase(sqlite, scratch, pageSize),
   );
-  return [...copied.findings, ...target.finish(), ...named];
+  const mayLackTokens = !copied.schema.isWhole && !copied.missing.has("sqlite_tokens");
+  const tokens = mayLackTokens ? ["missing: any tokens, which must be created again"] : [];
+  return [...copied.findings, ...tokens, ...target.finish(), ...named];
 }
 
 /** How the rows of the catalog's tables can be recognized without a schema. */

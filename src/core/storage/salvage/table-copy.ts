@@ -49,6 +49,7 @@ class TableCopy {
   readonly #schema: DamagedSchema;
   /** The trees to which an orphan that was set aside may belong. */
   readonly #contested = new Set<Tree>();
+  readonly #unverifiedPages = new Map<bigint, Uint8Array>();
 
   constructor(pages: DamagedPages, target: NewDatabase) {
     this.#source = new DamagedTrees(pages);
@@ -88,21 +89,19 @@ class TableCopy {
     const { isProven } = this.#source.pages;
     findings.push(...restoreRootless(target, schema, (table) => isProven && missing.get(table)?.length === 0));
     const isComplete = schema.isWhole && [...missing.values()].every((ranges) => ranges.length === 0);
-    return { findings, missing, schema, unverifiedPages: isComplete ? new Map() : this.#keepUnverified(trees) };
+    const byRoot = new Map(trees.map((tree) => [tree.root, tree]));
+    if (!isComplete) this.#source.walkLost((row, root) => this.#keepUnverified(byRoot.get(root), root, row));
+    return { findings, missing, schema, unverifiedPages: this.#unverifiedPages };
   }
 
-  /** Sets aside the rows of lost pages, and returns those that are pages of named databases. */
-  #keepUnverified(trees: readonly Tree[]): CopiedTables["unverifiedPages"] {
-    const byRoot = new Map(trees.map((tree) => [tree.root, tree]));
-    const pages = new Map<bigint, Uint8Array>();
-    this.#source.walkLost((row, root) => {
-      const tree = byRoot.get(root);
-      const [, data] = row.values;
-      if (tree?.name === "sqlite_pages" && row.rowId !== null && data instanceof Uint8Array) pages.set(row.rowId, data);
-      else if (tree === undefined || (tree.type === "table" && !isInternal(tree)))
-        this.#target.keepFound("checksum mismatch", tree?.name ?? null, root, row);
-    });
-    return pages;
+  /** Sets aside a row that lies wholly or partly on lost pages. */
+  #keepUnverified(tree: Tree | undefined, root: number, row: Row): void {
+    const values = row.unverified ?? row.values;
+    const [, data] = values;
+    if (tree?.name === "sqlite_pages" && row.rowId !== null && data instanceof Uint8Array)
+      this.#unverifiedPages.set(row.rowId, data);
+    else if (tree === undefined || (tree.type === "table" && !isInternal(tree)))
+      this.#target.keepFound("checksum mismatch", tree?.name ?? null, root, { ...row, values });
   }
 
   /** Copies the header's settings, and begins the transaction. */
@@ -130,7 +129,9 @@ class TableCopy {
     }
     const range = tree.layout === null ? allIds : rangeOf(row);
     if (tree.lost.at(-1) !== range) tree.lost.push(range);
-    if (!isInternal(tree)) this.#target.keepFound(row.isWhole ? "rejected" : "truncated", tree.name, tree.root, row);
+    if (row.unverified !== undefined) this.#keepUnverified(tree, tree.root, row);
+    else if (!isInternal(tree))
+      this.#target.keepFound(row.isWhole ? "rejected" : "truncated", tree.name, tree.root, row);
   }
 
   #placeOrphans(broken: readonly Tree[]): void {

@@ -109,6 +109,7 @@ describe("salvage of damaged pages", () => {
 
   test.each([
     { prefix: "", table: "item", text: "25".padStart(200, "0") },
+    { prefix: "", table: "big", text: "0".repeat(4000) },
     { prefix: "copy/", table: "t", text: "xxx35" },
   ])("one wrong bit in the table $table sets the rows of its page aside", async ({ prefix, table, text }) => {
     const files = rich.withoutOldEntries();
@@ -162,7 +163,8 @@ describe("salvage of damaged pages", () => {
   });
 
   test("without any schema, rows are set aside and named databases are still found", async () => {
-    const { content } = await losing(rich, rich.pages("sqlite_schema", "true"));
+    const { content, findings } = await losing(rich, rich.pages("sqlite_schema", "true"));
+    expect(findings).toContainEqual(expect.stringContaining("missing: any tokens"));
     expect(content.get("lost_and_found")?.length).toBeGreaterThan(300);
     expect(content.get("copy/t")).toEqual(rich.latest.get("copy/t"));
   });
