@@ -1,4 +1,5 @@
 /** Reads what is left of a schema, and restores the objects that have no B-tree: views, triggers and virtual tables. */
+import { ownTables } from "../../sql/sqlite/mod.ts";
 import {
   contentOf,
   eachToken,
@@ -10,7 +11,7 @@ import {
   quotedText,
   replaceTokens,
 } from "../../sql/words/mod.ts";
-import { uint16At } from "../databases/mod.ts";
+import { catalogTables, uint16At } from "../databases/mod.ts";
 import type { DamagedTrees, Row } from "./damaged-trees.ts";
 import type { NewDatabase } from "./new-database.ts";
 import { textOf, type Value } from "./records.ts";
@@ -30,10 +31,18 @@ export interface DamagedSchema {
   readonly isWhole: boolean;
 }
 
+/** These replace the stored definitions, because a node refuses a file in which damage has altered one. */
+const ownDefinitions: ReadonlyMap<string, string> = new Map(
+  [...Object.values(ownTables), ...catalogTables.split(";")].map((sql) => [
+    /sqlite_\w+/.exec(sql)?.[0] ?? "",
+    sql.trim(),
+  ]),
+);
+
 function objectOf({ values, isWhole }: Row): SchemaObject | null {
   const [type = "", name = "", table = "", , sql = ""] = values.map(textOf);
   const isValid = isWhole && values.length === 5 && ["table", "index", "view", "trigger"].includes(type);
-  return isValid ? { type, name, table, root: Number(values[3]), sql } : null;
+  return isValid ? { type, name, table, root: Number(values[3]), sql: ownDefinitions.get(name) ?? sql } : null;
 }
 
 /** Unlike rows, definitions are also taken from pages that fail their checksum, because all tables depend on them. */

@@ -81,8 +81,7 @@ export class DamagedTrees {
     const gaps: (IdRange & { readonly depth: number })[] = [];
     let leafDepth = depthMax;
     const visit = (pgno: number, range: IdRange, depth: number): void => {
-      if (onLost === undefined && this.pages.lost.has(pgno) && this.#claimed[pgno] === 0) this.#skipped.set(pgno, root);
-      const node = depth < depthMax ? this.#claimNode(pgno, onLost) : null;
+      const node = depth < depthMax ? this.#claimNode(pgno, root, onLost) : null;
       if (node === null) return void gaps.push({ ...range, depth });
       let { from } = range;
       for (const cell of node.cells) {
@@ -175,7 +174,8 @@ export class DamagedTrees {
     return page && decodeNode(pgno, page);
   }
 
-  #claimNode(pgno: number, onLost?: () => void): TreeNode | null {
+  #claimNode(pgno: number, root: number, onLost?: () => void): TreeNode | null {
+    if (onLost === undefined && this.pages.lost.has(pgno) && this.#claimed[pgno] === 0) this.#skipped.set(pgno, root);
     const node = this.#peekNode(pgno, onLost);
     this.#claimed[pgno] = 1;
     return node;

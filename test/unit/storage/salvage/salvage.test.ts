@@ -124,6 +124,14 @@ describe("salvage of damaged pages", () => {
     );
   });
 
+  test.each(["sqlite_tokens", "sqlite_pages"])("a wrong bit in the definition of %s costs nothing", async (name) => {
+    const files = rich.withoutOldEntries();
+    const start = `CREATE TABLE ${name}(`;
+    files.flip(databasePath, Buffer.from(files.bytes(databasePath)).lastIndexOf(start) + start.length, 1);
+    const { content } = await salvage(files);
+    for (const table of ["sqlite_tokens", "shop/t"]) expect(content.get(table)).toEqual(rich.latest.get(table));
+  });
+
   test("a damaged hash file doesn't condemn intact pages", async () => {
     const files = rich.withoutOldEntries();
     files.put(`${dir}/db.sums`, new Uint8Array(pageSize).fill(0xff));
