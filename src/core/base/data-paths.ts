@@ -32,3 +32,6 @@ export const changesDir = (dir: string): string => `${dir}/changes`;
 
 /** Directory with the damaged data of a node that never votes, until the node has a new copy. */
 export const damagedDir = (dir: string): string => `${dir}/damaged`;
+
+/** Exists while `damagedDir` holds what the node itself has moved there. Otherwise that directory may be an operator's. */
+export const setAsideMark = (dir: string): string => `${dir}/raft/set-aside`;

@@ -41,6 +41,7 @@ test.for(roles)("the %s that finds damage at the start opens with a whole copy",
     ...(role === "guest" && {
       hardState: () => spoil("hard-state"),
       commitMark: () => spoil("committed"),
+      truncation: () => spoil("truncation"),
       sums: () => spoil("db.sums"),
     }),
   };
@@ -96,6 +97,9 @@ test("without its hub, a damaged replica serves nothing and destroys nothing", a
   expect(readFileSync(path("damaged/db.sqlite")).equals(before)).toBe(true);
   fleet.copy("till", "clone");
   await expect(fleet.node("clone")).rejects.toThrow("whose copy was damaged");
+  const survivor = { nodeId: "till", raftAddr: await freeAddress(), raftNonVoter: true, clusterKey: fleet.path("key") };
+  fleet.write("clone/raft/peers.json", JSON.stringify([{ id: "till", address: survivor.raftAddr }]));
+  await expect(fleet.node("clone", survivor).then(() => "opened")).rejects.toThrow("whose copy was damaged");
   await fleet.hub("hub", hubOptions);
   await shows(till, "old");
 });
@@ -107,6 +111,17 @@ test("a voter keeps its damaged data, whatever its flags say", async () => {
   await expect(start({ raftNonVoter: true })).rejects.toThrow("is damaged");
   await expect(fleet.guest("till")).rejects.toThrow("is damaged");
   expect(existsSync(path("damaged"))).toBe(false);
+});
+
+test("a voter leaves alone what its operator has put into a directory named damaged", async () => {
+  const { fleet, hub, start, path } = await setUp("voter");
+  fleet.copy("till", "saved");
+  fleet.copy("saved", "till/damaged");
+  const till = await start();
+  await hub.execute("INSERT INTO t VALUES('new')");
+  await administer(hub, "/db/load", await administer(hub, "/db/backup"));
+  await shows(till, "old new");
+  expect(readdirSync(path("damaged"))).toEqual(readdirSync(fleet.path("saved")));
 });
 
 test("a newer format is no damage", async () => {

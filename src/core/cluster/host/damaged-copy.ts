@@ -12,7 +12,7 @@ import type { ClusterNode, ClusterState } from "../../consensus/node/mod.ts";
 import { isVoter } from "../../consensus/raft/mod.ts";
 import { FileError, type Files, readText, replaceText, unlessDiskFull } from "../../ports/mod.ts";
 import { isImageName, removeDamagedData } from "../../storage/work/mod.ts";
-import { forgetMembers, type Identity, readIdentity } from "./identity.ts";
+import { forgetMembers, type Identity, isForcedToVote, readIdentity } from "./identity.ts";
 
 /** What a replica needs to find its way back. Damage may have taken any part. */
 interface StoredRecord {
@@ -23,13 +23,13 @@ interface StoredRecord {
   readonly voterAddresses: readonly string[];
 }
 
-const { damagedDir, logDir, changesDir, dataFiles, hardStateFile, replacementFile } = dataPaths;
+const { damagedDir, setAsideMark, logDir, changesDir, dataFiles, hardStateFile, replacementFile } = dataPaths;
 const recordOf = (dir: string): string => `${dir}/raft/replica.json`;
 const markOf = (dir: string): string => `${dir}/raft/damaged`;
 const identityOf = (dir: string): string => `${dir}/raft/node.json`;
 
 /** True from the end of `setAside` until the node has a new copy. */
-const isSetAside = (files: Files, dir: string): boolean => files.exists(identityOf(damagedDir(dir)));
+const isSetAside = (files: Files, dir: string): boolean => files.exists(setAsideMark(dir));
 
 const neverVotes = (files: Files, { voter, dataDir }: Config): boolean =>
   !voter && files.exists(recordOf(dataDir)) && !files.exists(`${dataDir}/raft/peers.json`);
@@ -76,8 +76,8 @@ export function withKnownVoters(files: Files, config: Config): Config {
 export function clearDamage(files: Files, config: Config): string | null {
   const { dataDir: dir } = config;
   const isMarked = files.exists(markOf(dir));
-  if (config.voter && (isMarked || isSetAside(files, dir)))
-    return `${dir} belongs to a read replica or guest whose copy was damaged: start it with -raft-non-voter or -hub, so that it gets a new one`;
+  if ((isMarked || isSetAside(files, dir)) && (config.voter || isForcedToVote(files, config)))
+    return `${dir} belongs to a read replica or guest whose copy was damaged: start it with -raft-non-voter or -hub and without a vote in peers.json, so that it gets a new one. If its cluster is gone, save the data with 'quolite check -salvage FILE ${isMarked ? dir : damagedDir(dir)}'`;
   if (neverVotes(files, config) && "isDamage" in readIdentity(files, dir)) {
     const { identity } = readRecord(files, dir);
     if (identity === null) files.remove(identityOf(dir));
@@ -108,7 +108,7 @@ function setAside(files: Files, dir: string): void {
   files.makeDir(`${aside}/raft`);
   if (keeps) replaceText(files, identityOf(aside), readText(files, identityOf(dir)) ?? "", "synced");
   forgetMembers(files, dir);
-  files.remove(markOf(dir));
+  files.rename(markOf(dir), setAsideMark(dir));
   files.syncDir(`${dir}/raft`);
 }
 
@@ -148,7 +148,8 @@ export class ReplicaRecord {
     if (isAside && host.node.commitIndex > 0) {
       removeDamagedData(files, dataDir);
       files.remove(identityOf(damagedDir(dataDir)));
-      files.syncDir(`${damagedDir(dataDir)}/raft`);
+      files.remove(setAsideMark(dataDir));
+      files.syncDir(`${dataDir}/raft`);
     }
     this.update();
   }
@@ -177,7 +178,9 @@ export class ReplicaRecord {
     if (this.#mayVote) return null;
     // A log that doesn't list this node may be that of a voter which is being added or removed.
     const isUnlisted = !cluster.isGuest && cluster.own === null && node.lastIndex > 0;
-    if (isUnlisted || this.hasLostCopy) return this.#text;
+    // A voter whose demotion is not committed may get its vote back.
+    const isUndecided = this.#text === null && cluster.configurationIndex > node.commitIndex;
+    if (isUnlisted || isUndecided || this.hasLostCopy) return this.#text;
     const record: StoredRecord = {
       identity: this.#identityText,
       clusterId: node.commitIndex > 0 ? clusterId : this.clusterId,

@@ -185,6 +185,14 @@ export function settlePeers(files: Files, config: Config, identity: Identity, in
   files.syncDir(dir);
 }
 
+/** Returns whether `peers.json` is about to give this node a vote, which it does whatever the flags say. Throws FileError. */
+export function isForcedToVote(files: Files, config: Config): boolean {
+  const stored = readIdentity(files, config.dataDir);
+  const own = (stored.ok ? stored.value?.id : null) ?? config.nodeId;
+  const peers = readPeers(files, `${raftDir(config)}/peers.json`, own);
+  return peers.ok && peers.value?.some(({ id, voter }) => id === own && voter) === true;
+}
+
 /** Removes from the identity what only makes sense together with the log. Throws FileError. */
 export function forgetMembers(files: Files, dataDir: string): void {
   const stored = readIdentity(files, dataDir);

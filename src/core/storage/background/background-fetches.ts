@@ -65,6 +65,7 @@ export class BackgroundFetches {
   /** Makes a database that was set aside the partial file, so that the fetch repairs it in place and needs no room for a second one. */
   #reuseDamaged(): void {
     const { files, dir } = this.#ports;
+    if (!files.exists(dataPaths.setAsideMark(dir))) return;
     const aside = dataPaths.damagedDir(dir);
     // An image is newer than `db.sqlite`, and sorts after it.
     const newest = files.list(aside).findLast((name) => name.endsWith(".sqlite"));

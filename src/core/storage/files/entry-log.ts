@@ -22,6 +22,7 @@ import {
 } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import { canSendAsChanges, EntryCollector } from "./entry-collector.ts";
+import { isGone } from "./file-pages.ts";
 import { LogReader } from "./log-reader.ts";
 import { LogWriter, type LogWriterOptions, type SealedEntry } from "./log-writer.ts";
 import { hardStateFile, segmentPath } from "./paths.ts";
@@ -241,7 +242,7 @@ export class EntryLog {
     const { table, last } = this;
     const oldest = table.at(logIndex(Math.min(table.start.index + 1, last.index)));
     const segments = [oldest, last].filter(({ position }) => position > 0).map((at) => segmentPath(dir, at.segment));
-    const lost = [...segments, `${dir}/${hardStateFile}`, `${dir}/${base}`].find((path) => !files.exists(path));
+    const lost = [...segments, `${dir}/${hardStateFile}`, `${dir}/${base}`].find((path) => isGone(files, path));
     if (lost !== undefined) throw new DamageError("ENOENT", `${lost} was deleted, so this node can't keep any write`);
   }
 

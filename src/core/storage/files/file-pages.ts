@@ -13,6 +13,14 @@ export function openUnlessGone(files: Files, path: string): FileHandle | null {
   }
 }
 
+/** Unlike `Files.exists`, throws FileError for a file that is merely inaccessible. */
+export function isGone(files: Files, path: string): boolean {
+  if (files.exists(path)) return false;
+  const handle = openUnlessGone(files, path);
+  handle?.close();
+  return handle === null;
+}
+
 /** Reads the pages of an immutable database file. */
 export class FilePages implements PageSource {
   readonly pageSize: number;

@@ -18,6 +18,7 @@ import {
   type Truncation,
 } from "../log/mod.ts";
 import { pageHash } from "../pages/mod.ts";
+import { isGone } from "./file-pages.ts";
 import { databaseFile, logDir, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
 import { SlotFile } from "./slot-file.ts";
 
@@ -63,7 +64,7 @@ export function recoverLog(
 ): Verified<RecoveredLog> {
   // Create the file now if it is missing, because a truncation must also work on a full disk.
   const slots = SlotFile.open(files, dir, truncationFile, SlotKind.truncation, hasher);
-  if (!slots.ok) return failed(`${slots.error}. ${repairAdvice}`);
+  if (!slots.ok) return { ...slots, error: `${slots.error}. ${repairAdvice}` };
   const { payload } = slots.value;
   const truncation = payload === null ? done(null) : decodeTruncation(payload);
   if (!truncation.ok) return failed(`the file ${truncationFile} ${truncation.error}`);
@@ -153,14 +154,14 @@ function checkDir(files: Files, dir: string, record: CheckpointRecord, log: Reco
       `${databaseFile} is shorter than its checkpoint says, or missing. Nothing was changed. ${repairAdvice}`,
     );
   for (const { image } of log.frames) {
-    if (image !== null && !files.exists(`${dir}/${image}`))
+    if (image !== null && isGone(files, `${dir}/${image}`))
       return damaged(`the file ${image}, which the log refers to, is missing. Nothing was changed. ${repairAdvice}`);
   }
   return done(null);
 }
 
 function sizeOf(files: Files, path: string): number | null {
-  if (!files.exists(path)) return null;
+  if (isGone(files, path)) return null;
   const handle = files.open(path, "read");
   const sizeBytes = handle.sizeBytes();
   handle.close();

@@ -156,6 +156,24 @@ describe("opening storage", () => {
     const again = openStorage(files, megabyte);
     expect(again.ok ? "opened" : again.error).toMatch(reason);
   });
+  test("a file that is inaccessible is not taken for deleted", () => {
+    const files = new FaultyFiles();
+    const storage = opened(files);
+    write(storage, { 1: 1 });
+    storage.appendPending(firstTerm);
+    storage.flush();
+    checkpoint(files, storage);
+    // As with real files, `exists` is false whatever the error is.
+    files.remove(`${dir}/db.sqlite`);
+    expect(() => storage.log.checkFiles("db.sqlite")).toThrow("was deleted");
+    const open = files.open.bind(files);
+    files.open = (path, mode) => {
+      if (path.endsWith("db.sqlite")) throw new FileError("EACCES", "permission denied");
+      return open(path, mode);
+    };
+    expect(() => storage.log.checkFiles("db.sqlite")).toThrow("permission denied");
+    expect(() => openStorage(files, megabyte)).toThrow("permission denied");
+  });
   test("recovery makes a killed process's unsynced entries and term durable", () => {
     const files = new FaultyFiles();
     const storage = opened(files);

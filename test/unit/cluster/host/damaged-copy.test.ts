@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import { createHasher, logIndex, Prng } from "../../../../src/core/base/mod.ts";
+import { clearDamage, markDamaged, ReplicaRecord } from "../../../../src/core/cluster/host/damaged-copy.ts";
+import { openIdentity } from "../../../../src/core/cluster/host/identity.ts";
+import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
+import { FileError, readText, replaceText } from "../../../../src/core/ports/mod.ts";
+import { ports } from "../../../../src/runtime/node/ports.ts";
+import { configOf } from "../../../support/config-fixture.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+
+const config = configOf(["-node-id", "till", "-raft-non-voter"]);
+const hasher = await createHasher();
+
+/** Returns the disk of a node that entry 5 lists without a vote. */
+function replicaDisk(commitIndex = 5): FaultyFiles {
+  const files = new FaultyFiles();
+  const identity = openIdentity({ ...ports, files, hasher }, config);
+  if (!identity.ok) throw new Error(identity.error);
+  const { id } = identity.value;
+  const cluster = new ClusterState(id, { members: [{ id, address: "till:1", voter: false }] });
+  cluster.configurationIndex = logIndex(5);
+  const node = { commitIndex: logIndex(commitIndex), lastIndex: logIndex(5) };
+  new ReplicaRecord({ node, cluster, clusterId: "c" }, files, config, identity.value);
+  replaceText(files, "/data/db.sqlite", "pages", "synced");
+  return files;
+}
+
+test("a voter keeps its data until its demotion is committed", () => {
+  expect(markDamaged(replicaDisk(4), config)).toBe(false);
+  expect(markDamaged(replicaDisk(5), config)).toBe(true);
+});
+
+test.for([true, false])("peers.json may list a damaged replica only without a vote (non_voter: %s)", (isReplica) => {
+  const files = replicaDisk();
+  markDamaged(files, config);
+  const peers = [
+    { id: "hub", address: "hub:1" },
+    { id: "till", address: "till:1", non_voter: isReplica },
+  ];
+  replaceText(files, "/data/raft/peers.json", JSON.stringify(peers), "synced");
+  expect(clearDamage(files, config)).toEqual(isReplica ? null : expect.stringContaining("whose copy was damaged"));
+  expect(files.exists("/data/db.sqlite")).toBe(!isReplica);
+});
+
+test("setting data aside resumes after a power cut at any step", () => {
+  for (let steps = 0, isCut = true; isCut; steps++) {
+    const files = replicaDisk();
+    markDamaged(files, config);
+    let left = steps;
+    files.onChange = () => {
+      if (left-- <= 0) throw new FileError("EIO", "the power is cut");
+    };
+    try {
+      clearDamage(files, config);
+      isCut = false;
+    } catch (error) {
+      expect(error).toBeInstanceOf(FileError);
+    }
+    files.onChange = () => undefined;
+    const rng = new Prng(steps);
+    files.crash(() => rng.below(1000) / 1000);
+    expect(clearDamage(files, configOf([]))).toContain("whose copy was damaged");
+    expect(clearDamage(files, config)).toBeNull();
+    expect(readText(files, "/data/db.sqlite")).toBeNull();
+    expect(readText(files, "/data/damaged/raft/node.json")).toContain("till");
+  }
+});
