@@ -6,7 +6,7 @@
  * page beside its old hash, so a state is only *proven* if the hashes add up to the rolling checksum of its last entry. Otherwise the
  * hash file may itself be the damage, so it only counts against pages that are blank.
  */
-import { done, failed, type Hasher, type Outcome, present, segmentId } from "../../base/mod.ts";
+import { done, failed, type Hasher, type Outcome, present, segmentId, type Verified } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import {
   adoptReplacement,
@@ -55,8 +55,7 @@ export function findState(files: Files, dir: string, hasher: Hasher): Outcome<Sa
   const stored = unlessUnreadable(() => readRecord(disk));
   const record = stored?.ok === true ? stored.value : initialRecord;
   const recovered = unlessUnreadable(() => recoverLog(new DraftFiles(disk.files), dir, hasher, record));
-  for (const read of [stored, recovered])
-    if (read?.ok === false && /\bnewer\b/.test(read.error)) return failed(read.error);
+  for (const read of [stored, recovered]) if (read?.ok === false && !("isDamage" in read)) return failed(read.error);
   const runs = readRuns(disk, record);
   const { candidate, pages } = choose(disk, candidatesOf(disk, record, runs));
   const { index, frames } = candidate;
@@ -82,7 +81,7 @@ function doubtsAboutEnd(recovered: Outcome<RecoveredLog> | null): string[] {
   return recovered.value.cut === null ? [] : doubt(`the log ends with ${recovered.value.cut}`);
 }
 
-function readRecord(disk: DamagedDisk): Outcome<CheckpointRecord> {
+function readRecord(disk: DamagedDisk): Verified<CheckpointRecord> {
   const { files, dir, hasher } = disk;
   adoptReplacement(disk);
   const file = RecordFile.open(files, dir, hasher);
