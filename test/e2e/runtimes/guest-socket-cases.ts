@@ -189,7 +189,8 @@ const hubCases = (ports: RuntimePorts): Cases => ({
   },
   "guests count toward the connection limit, but are not evicted as idle or slow": async () => {
     const { pair, url } = await openHub(ports, "plain");
-    const [idle, ...slow] = [await pair(), await pair(), await pair()] as const;
+    const idle = await pair();
+    const slow = [await pair(), await pair()] as const;
     await Promise.all(slow.map(([guest, hub]) => checkBackpressure(hub, guest)));
     await endsWith(dial(ports, url), /status 503 .*busy/);
     assert.equal(idle[1].isClosed, false);

@@ -98,7 +98,7 @@ test("recovery detects the loss of the only log segment, even in a data director
   mustOpen(openStorage(upgraded, segmentBytes)).close();
   for (const disk of [files, upgraded]) {
     disk.remove(`${dir}/log/0000000000000001.log`);
-    expect(openStorage(disk, segmentBytes)).toEqual({ ok: false, error: expect.stringMatching(lost) });
+    expect(openStorage(disk, segmentBytes)).toEqual({ ok: false, isDamage: true, error: expect.stringMatching(lost) });
   }
 });
 
