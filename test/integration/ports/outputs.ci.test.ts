@@ -60,21 +60,6 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
     expect(seen).toEqual(["old", "new"]);
   });
 
-  test.runIf(how === "replaceDatabase").each(["file", "missing", "link", "."])("a link to %s is replaced", (target) => {
-    const { dir, path } = oldFile();
-    const link = join(dir, "link");
-    fs.symlinkSync(target, link);
-    saveText(outputs[how](link), "new");
-    expect([fs.lstatSync(link).isFile(), textOf(link), textOf(path)]).toEqual([true, "new", "old"]);
-  });
-
-  test.runIf(how === "replace").each(["file", "missing"])("a symbolic link to the name %s is followed", (target) => {
-    const { dir } = oldFile();
-    fs.symlinkSync(target, join(dir, "link"));
-    saveText(outputs[how](join(dir, "link")), "new");
-    expect([fs.readlinkSync(join(dir, "link")), textOf(join(dir, target))]).toEqual([target, "new"]);
-  });
-
   test("other hard links get a download, but not a restored database", () => {
     const { path } = oldFile();
     fs.linkSync(path, `${path}2`);
@@ -99,6 +84,23 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
     const broken = outputsOf(new PosixFiles({ ...mounted, ftruncateSync: failing("EIO") }));
     expect(() => saveText(broken[how](path), "new")).toThrow("has the whole download");
     expect(fs.readdirSync(dir).map((name) => textOf(join(dir, name)))).toContain("new");
+  });
+});
+
+describe.skipIf(process.platform === "win32")("symbolic links", () => {
+  test.each(["file", "missing", "link", "."])("a restore replaces a link to %s", (target) => {
+    const { dir, path } = oldFile();
+    const link = join(dir, "link");
+    fs.symlinkSync(target, link);
+    saveText(outputs.replaceDatabase(link), "new");
+    expect([fs.lstatSync(link).isFile(), textOf(link), textOf(path)]).toEqual([true, "new", "old"]);
+  });
+
+  test.each(["file", "missing"])("a download follows a link to %s", (target) => {
+    const { dir } = oldFile();
+    fs.symlinkSync(target, join(dir, "link"));
+    saveText(outputs.replace(join(dir, "link")), "new");
+    expect([fs.readlinkSync(join(dir, "link")), textOf(join(dir, target))]).toEqual([target, "new"]);
   });
 });
 
