@@ -364,6 +364,8 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
   test("on a phone, the console hides the table list behind a button and edits a row in a form", async () => {
     await sql(...music);
     const tab = await open(at(), telephone);
+    // The console opens the first table by itself, which would close the list again.
+    await tab.cell(1, 1).waitFor();
     await tab.button("Tables").tap();
     await tab.link(/^artist/).tap();
     await tab.cell(2, 2).tap();
