@@ -4,7 +4,7 @@
  *
  * Two sources tell what a statement does. SQLite's authorizer reports the writes, but misses some reads (USING, NATURAL, the copying of a
  * whole table) and the deletions of REPLACE. The bytecode shows these. Both also contain the work of foreign keys, which the text
- * tells apart: a write changes only its target, it can read another table only through a subquery, IN or FROM, and only if the name is in
+ * tells apart: a write changes only its target, it can read another table only through a subquery, `IN table` or FROM, and only if the name is in
  * its text or in that of its views. A plain INSERT reads nothing.
  *
  * Each function returns the reason for a refusal, or null. All names are case-folded.

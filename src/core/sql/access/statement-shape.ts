@@ -9,9 +9,9 @@ export interface StatementShape {
   readonly subject: "rows" | "control" | "other";
   /** The table or view that a write changes, otherwise null. */
   readonly target: string | null;
-  /** False if it has no subquery, IN or UPDATE … FROM, so that a write can refer to no table but its target. */
+  /** False if it has no subquery, `IN table` or UPDATE … FROM, so that a write can refer to no table but its target. */
   readonly mayReadOthers: boolean;
-  /** True for INSERT … VALUES without a subquery, IN, DO UPDATE or RETURNING, which has no way to read a table. */
+  /** True for INSERT … VALUES without a subquery, `IN table`, DO UPDATE or RETURNING, which has no way to read a table. */
   readonly isPlainInsert: boolean;
   readonly replaces: boolean;
   readonly returns: boolean;
@@ -22,7 +22,7 @@ export interface StatementShape {
 const rowVerbs = ["select", "values", "with", "insert", "replace", "update", "delete"];
 const controlVerbs = ["begin", "commit", "end", "rollback", "savepoint", "release", "pragma"];
 const readingWords = ["select", "in", "update", "returning"];
-const notedWords = [...readingWords, "replace", "into", "from", "delete"];
+const notedWords = [...readingWords, "replace", "into", "from", "delete", "distinct"];
 
 export function shapeOf(sql: Uint8Array): StatementShape {
   const words = new WordReader(sql);
@@ -33,9 +33,8 @@ export function shapeOf(sql: Uint8Array): StatementShape {
   let replaces = false;
   let listsTableAsColumn = false;
   for (let previous: string | null = null; !words.isAtEnd; ) {
-    const word = words.takeOneOf(notedWords);
-    if (word === null) words.skip();
-    else if (word === "into") {
+    const word = nextWord(words);
+    if (word === "into") {
       replaces ||= previous === "replace";
       listsTableAsColumn ||= isAmongItsColumns(new WordReader(sql, words.at));
     } else if (word === "update") replaces ||= words.take("or") && words.take("replace");
@@ -53,6 +52,15 @@ export function shapeOf(sql: Uint8Array): StatementShape {
     returns: found.has("returning"),
     listsTableAsColumn,
   };
+}
+
+/** Consumes a token, and returns it if it is a noted keyword. Before a bracket, IN reads nothing, because a subquery has its own SELECT. */
+function nextWord(words: WordReader): string | null {
+  const word = words.takeOneOf(notedWords);
+  if (word === null) words.skip();
+  // The FROM of IS DISTINCT FROM is part of an operator.
+  if (word === "distinct") words.take("from");
+  return word === "in" && words.takeSign("(") ? null : word;
 }
 
 function subjectOf(verb: string): StatementShape["subject"] {

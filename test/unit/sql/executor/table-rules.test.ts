@@ -47,6 +47,23 @@ function open(): TestDatabase {
 }
 
 describe("table rules", () => {
+  test.each([
+    ["UPDATE posts SET secret = 1 WHERE id IN (1, 2)", false],
+    ["UPDATE posts SET secret = 1 WHERE 1 NOT IN /* list */ (secret)", false],
+    ["UPDATE posts SET secret = 1 WHERE secret IS DISTINCT FROM 1", false],
+    ["DELETE FROM posts WHERE (id, secret) IN (VALUES(1, 2)) RETURNING secret", false],
+    ["INSERT INTO posts(secret) VALUES(1 IN (1, 2))", false],
+    ["UPDATE posts SET secret = 1 WHERE id IN (SELECT id FROM secret)", true],
+    ["UPDATE posts SET secret = 1 WHERE id IN (0, (1, 'hush') IN secret)", true],
+    ["UPDATE posts SET secret = 1 IS DISTINCT FROM 2 FROM secret", true],
+    ["INSERT INTO posts(secret) VALUES(1 IN (VALUES((1, 'hush') IN secret)))", true],
+  ])("tell a column from a hidden table of the same name: %s", (sql, isRefused) => {
+    const database = open();
+    database.execute(["CREATE TABLE posts(id INTEGER PRIMARY KEY, secret REFERENCES secret)"]);
+    const [{ error }] = JSON.parse(database.request([sql], application)).results;
+    expect(error).toBe(isRefused ? "not authorized: this token may not read table secret" : undefined);
+  });
+
   test("apply to a write in the middle of a string", () => {
     const database = open();
     expect(database.request(["SELECT 1; UPDATE secret SET word = 'x'; SELECT 2"], editor)).toContain("not authorized");
