@@ -18,7 +18,7 @@ const headings = ["Name", "Permissions", "Database", "Tables", "Expires", "Actio
 const fields = {
   Name: { name: "name", required: true },
   Permissions: { name: "perms", required: true, defaultValue: "query, execute", list: "usual-perms" },
-  Database: { name: "db", placeholder: "all", defaultValue: database ?? "" },
+  Database: { name: "db", placeholder: "all, or (default)", defaultValue: database ?? "" },
   Tables: { name: "tables", placeholder: 'all, or {"readings":["insert"]}', size: 28 },
   "Expires in": { name: "expires", placeholder: "never, or 720h" },
 };

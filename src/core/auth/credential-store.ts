@@ -8,8 +8,10 @@ import type { PasswordChecks } from "./password-checks.ts";
 import { dataPermissions, hasPermission, isAboutData, narrowed, type Permission } from "./permission.ts";
 import { claimsBinding, type TokenRejection, type WebTokens, webTokenOf } from "./web-tokens.ts";
 
-/** `elsewhere`: the token lists its databases, and the request names none of them. */
-export type Denial = "deny" | Unchecked | "elsewhere" | TokenRejection;
+/** `elsewhere`: the token lists its databases, and the request names none of them. `default-only`: it may name none. */
+export type WrongDatabase = "elsewhere" | "default-only";
+
+export type Denial = "deny" | Unchecked | WrongDatabase | TokenRejection;
 
 /** Grants access to a single database, to some tables, or both. It differs from "allow", so code that is unaware of it treats it as a denial. */
 export interface Binding {
@@ -93,8 +95,9 @@ export class CredentialStore {
     );
   };
 
-  /** Narrows the holder of a libSQL token to the one database in which its request will run. */
-  #inNamespace(identity: Identity, requested: string | null): Identity | "elsewhere" {
+  /** Checks that a token is valid in the database in which its request will run, and narrows a libSQL token to that one. */
+  #inNamespace(identity: Identity, requested: string | null): Identity | WrongDatabase {
+    if (identity.isDefaultOnly === true && requested !== null) return "default-only";
     const { namespaces, permissions } = identity;
     if (namespaces === undefined) return identity;
     const [only] = namespaces.size === 1 ? namespaces.keys() : [];
@@ -160,7 +163,7 @@ function headerOf(user: User | undefined): string | null | "hashed" {
   return user.secret.type === "bcrypt" ? "hashed" : basicHeader(user.name, user.secret.text);
 }
 
-function decide(recognition: Recognition | "elsewhere", needed: readonly Permission[]): Decision {
+function decide(recognition: Recognition | WrongDatabase, needed: readonly Permission[]): Decision {
   if (recognition === "nobody") return "deny";
   if (typeof recognition === "string") return recognition;
   const { permissions, database, tableRules } = recognition;

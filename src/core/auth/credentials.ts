@@ -11,6 +11,8 @@ import type { TokenRejection } from "./web-tokens.ts";
 export interface Identity extends Pick<User, "name" | "permissions" | "database">, Pick<Claims, "namespaces"> {
   /** Present only for a token of the cluster that is limited to tables and actions. */
   readonly tableRules?: TableRules;
+  /** True if such a token may name no database. Its rules keep it from their pages in the default database. */
+  readonly isDefaultOnly?: boolean;
 }
 
 /** `nobody` means that the credentials are wrong. */

@@ -9,6 +9,7 @@ export {
   type Decision,
   type FindUser,
   type RequestOrigin,
+  type WrongDatabase,
 } from "./credential-store.ts";
 export type { Identity, Recognition } from "./credentials.ts";
 export type { User } from "./credentials-file.ts";

@@ -377,7 +377,7 @@ export interface TokenOptions {
   readonly perms: readonly string[];
   /** Limits the token to these tables and actions, such as `{ readings: ["insert"] }`. It can then never change the schema. */
   readonly tables?: TokenTables | undefined;
-  /** Confines the token to this named database. */
+  /** Confines the token to this named database or, with `"(default)"` and `tables`, to the default database. */
   readonly db?: string | undefined;
   /** The token's lifetime, such as `"720h"`. By default it never expires. */
   readonly expires?: string | undefined;

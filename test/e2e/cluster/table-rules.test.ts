@@ -156,6 +156,29 @@ async function checkOtherRoutes(client: Client): Promise<void> {
   expect(await call(client, "GET /dump")).toContain("lacks the permission backup");
 }
 
+async function checkDefaultOnly(node: MemberProcess): Promise<void> {
+  const owner = { node, token: admin };
+  const terms = { perms, db: "(default)" };
+  expect(await call(owner, "POST /tokens/loose", terms)).toContain("default database needs tables");
+  const token = await createToken(node, `analyst-${node.id}`, { ...terms, tables: { "*": ["read", "insert"] } });
+  const client = { node, token };
+  expect(await call(owner, "GET /tokens")).toContain('"db":"(default)"');
+  expect(await call(client, "POST /db/query?level=strong", [readSalaries])).toContain("private");
+  for (const sql of ["SELECT * FROM sqlite_pages", "SELECT * FROM sqlite_databases", "ATTACH 'acme' AS acme"])
+    expect(await call(client, "POST /db/request", [sql])).toContain("not authorized");
+  expect(await call(client, "GET /databases")).not.toContain("acme");
+
+  const refusal = "reaches only the default database";
+  for (const path of ["query?level=none&", "execute?queue&", "request?", "transaction?", "sql?"])
+    expect(await call(client, `POST /db/${path}db=acme`, [readSalaries]), path).toContain(refusal);
+  expect(await call(client, "GET /db/watch?q=SELECT+1&db=acme")).toContain(refusal);
+  expect(await call(client, "POST /dev/acme/v3/pipeline", pipelineOf(readSalaries))).toContain(refusal);
+  const headers = { authorization: `Bearer ${token}`, "x-namespace": "acme" };
+  expect(await (await fetch(`${node.url}/db/tables`, { headers })).text()).toContain(refusal);
+  const send = await openSocket(`${node.url}/?db=acme`, "hrana3");
+  expect(await send({ type: "hello", jwt: token })).toContain(refusal);
+}
+
 /** A token that replaces an unlimited one of the same name inherits no stored answer, transaction or forbidden setting. */
 async function checkSuccessor(node: MemberProcess): Promise<void> {
   const name = `app-${node.id}`;
@@ -207,6 +230,7 @@ test("table rules hold on every way that SQL takes, and a refusal names table an
     await watching.body?.cancel();
     expect(await call({ node, token: tokens.plain }, "POST /db/query?db=acme", [readSalaries])).toMatch(readRefusal);
     await checkSuccessor(node);
+    await checkDefaultOnly(node);
     // libSQL's `migrate()` only notices an error of the whole request.
     const steps = ["PRAGMA foreign_keys=off", "SELECT 1"].map((sql) => ({ stmt: { sql } }));
     const migration = await call({ node, token: tokens.plain }, "POST /v2/pipeline", {

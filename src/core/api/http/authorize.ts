@@ -5,6 +5,7 @@ import {
   payloadOf,
   secretOf,
   type TokenRejection,
+  type WrongDatabase,
   webTokenOf,
 } from "../../auth/mod.ts";
 import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
@@ -64,7 +65,7 @@ export const boundText = ({ database, tableRules }: Binding): string =>
     : "unauthorized: this token is limited to tables and actions, which this route can't enforce: send SQL statements, or use a token without tables";
 
 /** Error messages for rejected tokens. */
-export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>> = {
+export const tokenErrors: Readonly<Record<TokenRejection | WrongDatabase, string>> = {
   invalid:
     "unauthorized: the token is damaged, or not signed with a key of -auth-jwt-key, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
   algorithm:
@@ -80,6 +81,7 @@ export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>>
   unsupported: "unauthorized: the token has the claim perm or gid, which this server can't enforce: use db, id or p",
   audience: "unauthorized: the token's claim aud does not include the value of -auth-audience",
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
+  "default-only": "unauthorized: this token reaches only the default database",
 };
 
 /** Returns the message for a caller whose credential is a token, or null for any other. */

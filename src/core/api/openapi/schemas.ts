@@ -163,7 +163,7 @@ const administration: Members = {
   NewToken: closed(
     object(
       { perms: listOf(choice(...tokenPermissions)) },
-      { tables: tokenTables, db: databaseName, expires: string, subject: string },
+      { tables: tokenTables, db: { anyOf: [databaseName, choice("(default)")] }, expires: string, subject: string },
     ),
   ),
   Token: object(

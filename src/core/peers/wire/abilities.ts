@@ -17,6 +17,7 @@ import type { NodeAddress } from "./calls.ts";
  * - `provisional-tickets`: reads key tickets that carry the fingerprint of a write.
  * - `tunnels`: accepts the tunnels of outbound-only replicas.
  * - `table-rules`: accepts tokens that are limited to tables and actions.
+ * - `default-tokens`: accepts tokens that are bound to the default database.
  */
 const known = [
   "row-changes",
@@ -34,6 +35,7 @@ const known = [
   "provisional-tickets",
   "tunnels",
   "table-rules",
+  "default-tokens",
 ] as const;
 export type Ability = (typeof known)[number];
 

@@ -1,35 +1,43 @@
 /**
  * What a token may do, as the column `perms` stores it. Releases up to 0.5.0 know nothing of rules for tables, and ignore permissions
  * that they don't know. So a token with rules has only such names: `restricted:query,restricted:tables=…`. An older node grants it
- * nothing, and keeps the rules when it copies the row or seals it with another key.
+ * nothing, and keeps the rules when it copies the row or seals it with another key. A token for the default database has a further
+ * name after its rules, so that 0.6.0, which expects them last, grants it nothing either.
  */
 import { type Identity, isPermission, permissionsOf, tokenPermissions } from "../../auth/mod.ts";
 import { done, failed, type Outcome, parseJson, parseTableRules, rightsOf, type TableRules } from "../../base/mod.ts";
 
 const prefix = "restricted:";
 const tablesPrefix = `${prefix}tables=`;
+const defaultOnlySuffix = `,${prefix}default-database`;
+/** The field `db` of a token that is bound to the default database. No named database can have this name. */
+export const defaultDatabase = "(default)";
 /** Any other permission would reach data without passing the rules. For `replicate`, they must hide nothing. */
 const restrictable: readonly string[] = ["query", "execute", "ui", "replicate"];
+const needsTables =
+  'a token for the default database needs tables, such as {"*":["read"]}, because unrestricted SQL there can read the pages of all named databases';
 
 /** The fields as the token's creator gave them. */
 interface GivenRights {
   readonly perms: readonly string[];
   readonly tables?: unknown;
+  readonly db?: typeof defaultDatabase;
 }
 
 /** Validates the fields `perms` and `tables` of a new token, and returns the column's text. `tables` is null without rules. */
-export function encodeRights(perms: unknown, tables: unknown): Outcome<string> {
+export function encodeRights(perms: unknown, tables: unknown, isDefaultOnly = false): Outcome<string> {
   if (!Array.isArray(perms) || perms.length === 0 || !perms.every(isPermission))
     return failed(`perms must be a list with some of ${tokenPermissions.join(", ")}`);
   const names = [...new Set<string>(perms)];
-  if (tables === null) return done(names.join());
+  if (tables === null) return isDefaultOnly ? failed(needsTables) : done(names.join());
   const rules = parseTableRules(tables);
   const error = rules.ok ? mismatchOf(names, rules.value) : rules.error;
   if (error !== null) return failed(`tables: ${error}`);
   // The limit on the rules' size doesn't count repeated actions.
   const text = JSON.stringify(tables, (_, value) => (Array.isArray(value) ? [...new Set(value)] : value));
   // Percent-encoding keeps a table named `x,all,y` from becoming a permission.
-  return done([...names.map((name) => prefix + name), tablesPrefix + encodeURIComponent(text)].join());
+  const column = [...names.map((name) => prefix + name), tablesPrefix + encodeURIComponent(text)].join();
+  return done(isDefaultOnly ? column + defaultOnlySuffix : column);
 }
 
 /** Returns why these permissions and rules don't work together, or null. */
@@ -50,6 +58,8 @@ function mismatchOf(perms: readonly string[], rules: TableRules): string | null 
 
 /** Reverses `encodeRights`. Text that it can't have written keeps its prefixes, and so grants nothing. */
 export function decodeRights(column: string): GivenRights {
+  if (column.endsWith(defaultOnlySuffix))
+    return { ...decodeRights(column.slice(0, column.indexOf(defaultOnlySuffix))), db: defaultDatabase };
   const names = column.split(",");
   const last = names.at(-1) ?? "";
   if (!last.startsWith(tablesPrefix)) return { perms: names };
@@ -64,9 +74,10 @@ export function decodeRights(column: string): GivenRights {
 }
 
 /** Returns what a sealed row grants. Rules that this release doesn't understand grant nothing. */
-export function grantOf(column: string): Pick<Identity, "permissions" | "tableRules"> {
-  const { perms, tables } = decodeRights(column);
+export function grantOf(column: string): Pick<Identity, "permissions" | "tableRules" | "isDefaultOnly"> {
+  const { perms, tables, db } = decodeRights(column);
   if (tables === undefined) return { permissions: permissionsOf(perms) };
   const rules = parseTableRules(tables);
-  return rules.ok ? { permissions: permissionsOf(perms), tableRules: rules.value } : { permissions: permissionsOf([]) };
+  if (!rules.ok) return { permissions: permissionsOf([]) };
+  return { permissions: permissionsOf(perms), tableRules: rules.value, isDefaultOnly: db === defaultDatabase };
 }

@@ -4,7 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { ClusterKeys, DerivedKey } from "../../auth/mod.ts";
 import { databaseNameError, done, failed, hexOf, isJsonObject, type Outcome, sameSecret } from "../../base/mod.ts";
 import { durationWithin, type TokenRow } from "../../sql/request/mod.ts";
-import { decodeRights, encodeRights } from "./stored-rights.ts";
+import { decodeRights, defaultDatabase, encodeRights } from "./stored-rights.ts";
 
 const lifetimeMs = { min: 1_000, max: 100 * 365 * 24 * 3_600_000 };
 const macBytes = 16;
@@ -25,9 +25,10 @@ export function parseTerms(body: unknown, nowMs: number): Outcome<Terms> {
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
     return failed(`a token has perms, tables, db, expires and subject, but no ${JSON.stringify(unknown)}`);
-  const rights = encodeRights(perms, tables);
+  const rights = encodeRights(perms, tables, db === defaultDatabase);
   if (!rights.ok) return rights;
-  if (db !== null && (typeof db !== "string" || databaseNameError(db) !== null))
+  const named = db === defaultDatabase ? null : db;
+  if (named !== null && (typeof named !== "string" || databaseNameError(named) !== null))
     return failed(`db: ${databaseNameError("")}`);
   if (subject !== null && (typeof subject !== "string" || !/^[^\p{C}]{1,512}$/u.test(subject)))
     return failed("subject must be a string of 1 to 512 printable characters");
@@ -39,20 +40,23 @@ export function parseTerms(body: unknown, nowMs: number): Outcome<Terms> {
   if (!afterMs.ok) return afterMs;
   return done({
     perms: rights.value,
-    db,
+    db: named,
     subject,
     expires: afterMs.value && Math.ceil(nowMs + afterMs.value),
   });
 }
 
 /** Returns a token as clients see it. */
-export const reportOf = ({ name, perms, db, expires, subject }: TokenRow): object => ({
-  name,
-  ...decodeRights(String(perms)),
-  db,
-  expires: expires === null ? null : new Date(expires).toJSON(),
-  subject,
-});
+export function reportOf({ name, perms, db, expires, subject }: TokenRow): object {
+  const rights = decodeRights(String(perms));
+  return {
+    name,
+    ...rights,
+    db: rights.db ?? db,
+    expires: expires === null ? null : new Date(expires).toJSON(),
+    subject,
+  };
+}
 
 /**
  * Starts with the key's fingerprint, by which SQL finds the rows that another key has sealed. Covers that a token is bound but not the

@@ -151,14 +151,21 @@ export class Tokens {
     const { subject, perms } = terms.value;
     const taken = this.#credentials.conflictOf(name, subject);
     if (taken !== null) return refusal("CONFLICT", taken);
-    // An older member would grant the token nothing, so it would work on some nodes only.
-    const obstacle = "tables" in decodeRights(perms) ? await this.#context.abilities.obstacleTo("table-rules") : null;
-    if (obstacle !== null) return unavailable(`no tokens with tables yet: ${obstacle}`);
+    const obstacle = await this.#obstacleTo(perms);
+    if (obstacle !== null) return unavailable(obstacle);
     const secret = `qlt_${randomHex(this.#ports.entropy, secretBytes)}`;
     const row = { name, hash: subject === null ? hashOfSecret(secret) : hashOfSubject(subject), ...terms.value };
     const token = { ...row, seal: sealOf(this.#keys.current[0], row) };
     const refused = await this.#command({ type: "add-token", token }, call, caller);
     return refused ?? { type: "done", value: { ...reportOf(token), ...(subject === null && { secret }) } };
+  }
+
+  /** Names a member that is too old for these rights. It would grant the token nothing, so that it would work on some nodes only. */
+  async #obstacleTo(perms: string): Promise<string | null> {
+    const { tables, db } = decodeRights(perms);
+    if (tables === undefined) return null;
+    const obstacle = await this.#context.abilities.obstacleTo(db === undefined ? "table-rules" : "default-tokens");
+    return obstacle && `no tokens ${db === undefined ? "with tables" : "for the default database"} yet: ${obstacle}`;
   }
 
   async #list(
