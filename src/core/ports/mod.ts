@@ -13,7 +13,7 @@ export {
   unlessAborted,
   withTimeLimit,
 } from "./clock.ts";
-export type { Compression } from "./compression.ts";
+export type { Compression, Gunzip } from "./compression.ts";
 export type { Dns, DnsService } from "./dns.ts";
 export { fileStream } from "./file-stream.ts";
 export {

@@ -1,5 +1,5 @@
 import type { Clock, Entropy, Timers } from "./clock.ts";
-import type { Compression } from "./compression.ts";
+import type { Compression, Gunzip } from "./compression.ts";
 import type { Dns } from "./dns.ts";
 import type { Files } from "./files.ts";
 import type { HttpClient } from "./http-client.ts";
@@ -28,6 +28,7 @@ export interface RuntimePorts {
   readonly peers: Peers;
   readonly dialHub: DialHub;
   readonly compression: Compression;
+  readonly gunzip: Gunzip;
   readonly dns: Dns;
   readonly profiler: Profiler;
   /** For commands that write users' files. */

@@ -93,11 +93,11 @@ export class AutoRestore {
     if (this.#source === null) return done(null);
     const { Restore } = await import("../backup/scheduled/mod.ts");
     const { IdentityFile } = await import("../backup/age/mod.ts");
-    const { clock, timers, files } = this.#ports;
+    const { clock, timers, files, gunzip } = this.#ports;
     const identity = new IdentityFile(files, "-backup-identity", this.#identityPaths);
-    const ports = { identity, clock, timers, log: this.#log, metrics: this.#metrics, signal };
+    const ports = { identity, gunzip, clock, timers, log: this.#log, metrics: this.#metrics, signal };
     const node = restoredNode(host, local, this.#isContinuation, ports);
-    this.#receiver = { identity, check: node.check, received: () => undefined };
+    this.#receiver = { identity, gunzip, check: node.check, received: () => undefined };
     this.#restore = new Restore(this.#source, node, ports);
     const prepared = await this.#restore.prepare();
     if (!this.#restore.hasFile) this.#source = null;

@@ -136,6 +136,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     userOf: credentials.userOf,
     revocations: new Revocations(credentials.isRevoked, timers),
     entropy,
+    gunzip: options.ports.gunzip,
     temporaryFiles: {
       open: () => openNameless(options.ports, config.dataDir),
       freeBytes: () => files.space(config.dataDir).freeBytes,

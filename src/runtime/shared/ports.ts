@@ -11,6 +11,7 @@ import { clock, timers } from "./clock.ts";
 import { compression } from "./compression.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";
+import { gunzip } from "./gunzip.ts";
 import { createDialHub, NetPeers } from "./peers.ts";
 import { createProcess, type ProcessQuirks } from "./process.ts";
 import type { SocketQuirks } from "./sockets.ts";
@@ -45,6 +46,7 @@ export function createPorts(quirks: Quirks): Ports {
   return {
     clock,
     compression,
+    gunzip,
     dialHub: createDialHub(sockets),
     dns: {
       addresses: async (host) => (await dns().lookup(host, { all: true })).map(({ address }) => address),

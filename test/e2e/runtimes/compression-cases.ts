@@ -1,13 +1,64 @@
 import { strict as assert } from "node:assert";
 import { randomBytes } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { equalBytes, present } from "../../../src/core/base/mod.ts";
-import type { Compression } from "../../../src/core/ports/mod.ts";
+import { equalBytes, joinBytes, present } from "../../../src/core/base/mod.ts";
+import type { Gunzip, RuntimePorts } from "../../../src/core/ports/mod.ts";
 import type { Cases } from "./verdicts.ts";
 
 const digits = (length: number): Uint8Array => randomBytes(length).map((byte) => byte % 10);
 
-export const compressionCases = ({ compress, decompress }: Compression): Cases => ({
+/** Returns the text of a file that arrives in chunks of `chunkBytes`, or why it has none. */
+async function unpackedText(gunzip: Gunzip, file: Uint8Array, chunkBytes: number, failure?: Error): Promise<string> {
+  let at = 0;
+  let isDamaged = false;
+  const source = new ReadableStream<Uint8Array>({
+    pull(controller) {
+      if (at < file.length) controller.enqueue(file.slice(at, at + chunkBytes));
+      else if (failure === undefined) controller.close();
+      else controller.error(failure);
+      at += chunkBytes;
+    },
+  });
+  const plain = gunzip(source, () => {
+    isDamaged = true;
+  });
+  return new Response(plain).text().catch((error) => (isDamaged ? "damaged" : error.message));
+}
+
+const abc = gzipSync("abc");
+
+export const compressionCases = ({ compression: { compress, decompress }, gunzip }: RuntimePorts): Cases => ({
+  "gunzip reads concatenated members, wherever the chunks end": async () => {
+    const file = joinBytes([abc, gzipSync(""), gzipSync("d".repeat(200_000))]);
+    for (const chunkBytes of [1, abc.length, abc.length + 1, file.length])
+      assert.equal(await unpackedText(gunzip, file, chunkBytes), `abc${"d".repeat(200_000)}`);
+  },
+  "gunzip reports damage after the first member": async () => {
+    const wrongChecksum = abc.map((byte, at) => (at === abc.length - 6 ? byte ^ 1 : byte));
+    for (const rest of [abc.subarray(0, -2), wrongChecksum, Uint8Array.of(10), Uint8Array.of(0, ...abc)])
+      for (const chunkBytes of [1, 100])
+        assert.equal(await unpackedText(gunzip, joinBytes([abc, rest]), chunkBytes), "damaged");
+  },
+  "gunzip passes on the source's error, even between two members": async () => {
+    assert.equal(await unpackedText(gunzip, abc, 100, new Error("reset")), "reset");
+  },
+  "gunzip reads only as far as its reader, and passes on a cancellation": async () => {
+    const member = gzipSync(new Uint8Array(1e6));
+    const seen: unknown[] = [];
+    const endless = new ReadableStream<Uint8Array>({
+      pull(controller) {
+        seen.push("pull");
+        controller.enqueue(member);
+      },
+      cancel: (reason) => void seen.push(reason),
+    });
+    const reader = gunzip(endless, () => seen.push("damaged")).getReader();
+    await reader.read();
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    await reader.cancel("gone");
+    assert.ok(seen.length < 6, `${seen}`);
+    assert.equal(seen.at(-1), "gone");
+  },
   "a payload shrinks to gzip, and expands to exactly its limit": async () => {
     for (const length of [1, 1_000, 65_536, 1_100_000]) {
       const bytes = digits(length);

@@ -18,7 +18,7 @@ async function casesOf(name: string): Promise<Cases> {
     case "clock":
       return (await import("./clock-cases.ts")).clockCases(ports);
     case "compression":
-      return (await import("./compression-cases.ts")).compressionCases(ports.compression);
+      return (await import("./compression-cases.ts")).compressionCases(ports);
     case "entropy":
       return (await import("./entropy-cases.ts")).entropyCases(ports.entropy);
     case "files":

@@ -156,6 +156,9 @@ export class SimulatedProcess {
     const workers = new SimulatedWorkers(place);
     this.ports = {
       dns: { addresses: noDns, services: noDns },
+      gunzip: () => {
+        throw new Error("no simulated client sends a compressed file");
+      },
       loadOutputs: () => Promise.reject(new Error("a node writes no user's files")),
       openTerminal: () => Promise.reject(new Error("a node has no terminal")),
       process: this.#process(options, events, exit),

@@ -102,7 +102,7 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
   if (parameters.baton !== null || parameters.queue)
     return textError(400, "an import is a transaction of its own: tx and queue can't be used");
   const choices = choicesOf(query);
-  const unpacked = await unpack(request.body, 2, bodyMemory);
+  const unpacked = await unpack(request.body, 2, bodyMemory, config.gunzip);
   if (!unpacked.ok) return invalidBodyResponse(unpacked.error, config);
   const [file, budget] = [new ReceivedFile(context), new ImportBudget(context)];
   try {

@@ -11,8 +11,8 @@ import {
   type ProcessMemory,
   Reservation,
 } from "../../base/mod.ts";
-import { beginsAsGzip, gunzip } from "../../base/streams/mod.ts";
-import type { HttpRequest, Timers } from "../../ports/mod.ts";
+import { beginsAsGzip } from "../../base/streams/mod.ts";
+import type { Gunzip, HttpRequest, Timers } from "../../ports/mod.ts";
 
 /**
  * Why a body could not be read. `no-memory`: other bodies have exhausted the budget. `aborted`: the client closed the connection.
@@ -299,6 +299,7 @@ export async function unpack(
   stream: ReadableStream<Uint8Array> | null,
   count: number,
   memory: BodyMemoryLimit,
+  gunzip: Gunzip,
 ): Promise<Outcome<Unpacked, "aborted" | "timeout" | "damaged">> {
   const peeked = await peek(stream, count, memory);
   if (!peeked.ok) return peeked;

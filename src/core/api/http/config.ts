@@ -2,7 +2,7 @@ import type { GetConnInfo } from "hono/conninfo";
 import type { Authorizer, FindUser, Revocations } from "../../auth/mod.ts";
 import type { LogFields, ProcessMemory } from "../../base/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
-import type { Clock, Entropy, FileHandle, Timers } from "../../ports/mod.ts";
+import type { Clock, Entropy, FileHandle, Gunzip, Timers } from "../../ports/mod.ts";
 
 /** An entry of the request log. */
 export interface AnsweredRequest {
@@ -48,6 +48,7 @@ export interface HttpConfig {
   readonly processMemory?: ProcessMemory;
   /** Anonymous files for uploads, on the same disk as the data directory. `open` throws `FileError`. */
   readonly temporaryFiles: { open(): FileHandle; freeBytes(): number };
+  readonly gunzip: Gunzip;
   /** How long a client may pause while it sends a request. 0 disables the timeout. */
   readonly readTimeoutMs: number;
   readonly clock: Clock;

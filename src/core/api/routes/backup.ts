@@ -48,7 +48,7 @@ const headBytes = 14;
 /** `/db/load`: loads a SQLite file or runs SQL text, compressed or not. The format is detected from the content. */
 export const load: ApiHandler = async (c) => {
   const { config, bodyMemory } = c.var;
-  const unpacked = await unpack(c.req.raw.body, headBytes, bodyMemory);
+  const unpacked = await unpack(c.req.raw.body, headBytes, bodyMemory, config.gunzip);
   if (!unpacked.ok) return send(c, invalidBodyResponse(unpacked.error, config));
   const response = await loadUnpacked(c, unpacked.value);
   return unpacked.value.isDamaged() ? send(c, invalidBodyResponse("damaged", config)) : response;
@@ -119,7 +119,7 @@ const bootHeadBytes = 32;
 /** `/boot`: loads a SQLite file, which may be compressed, into a single node. */
 export const boot: ApiHandler = async (c) => {
   const { config, bodyMemory } = c.var;
-  const unpacked = await unpack(c.req.raw.body, bootHeadBytes, bodyMemory);
+  const unpacked = await unpack(c.req.raw.body, bootHeadBytes, bodyMemory, config.gunzip);
   if (!unpacked.ok) {
     if (unpacked.error === "timeout") return send(c, requestTimeout);
     return send(

@@ -70,8 +70,14 @@ const schemes: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
   ["sftp", { form: "sftp://USER@HOST/DIR", parameters: ["keyPath", "hostKey"], hasLogin: true, open: openSftpDir }],
 ]);
 
-/** Litestream's parameters for tuning uploads. They don't affect what is stored. */
-const ignored: readonly string[] = ["signpayload", "requirecontentmd5", "partsize", "concurrency"];
+/** Litestream's parameters for tuning and signing requests. They don't affect what is stored. */
+const ignored: readonly string[] = [
+  "signpayload",
+  "signacceptencoding",
+  "requirecontentmd5",
+  "partsize",
+  "concurrency",
+];
 
 /** Opens a backup replica's store from a Litestream URL, without sending any request. Errors contain no secrets. */
 export function openStoreUrl(text: string, sources: StoreSources): Outcome<ReplicaPlace> {

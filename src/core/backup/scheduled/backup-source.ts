@@ -20,7 +20,10 @@ export class BackupSource implements RestoreSource {
     this.continuesOnFailure = plan.continuesOnFailure;
   }
 
-  async download({ identity, check, received, say }: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>> {
+  async download(
+    { identity, gunzip, check, received, say }: Receiver,
+    signal: AbortSignal,
+  ): Promise<Outcome<CheckedFile>> {
     const backup = await openBackup(this.#plan.place, this.#plan.isTimestamped, signal);
     if (backup === null) throw new Error("there is no such backup");
     say(`downloading ${backup.key}`);
@@ -33,7 +36,7 @@ export class BackupSource implements RestoreSource {
         interruption = { error };
       },
     });
-    const plain = unpacked(body, () => {
+    const plain = unpacked(body, gunzip, () => {
       isDamaged = true;
     });
     const checked = await check(plain);

@@ -1,4 +1,5 @@
-import { beginsAsGzip, gunzip, peek, pulled } from "../../base/streams/mod.ts";
+import { beginsAsGzip, peek, pulled } from "../../base/streams/mod.ts";
+import type { Gunzip } from "../../ports/mod.ts";
 import { unlessAborted } from "../../ports/mod.ts";
 
 type Body = ReadableStream<Uint8Array>;
@@ -29,7 +30,7 @@ export function observed(body: Body, signal: AbortSignal, events: BodyEvents): B
 }
 
 /** Decompresses a stream if it is gzipped. Calls `damaged` before the result errors because of corrupt data. */
-export function unpacked(body: Body, damaged: () => void): Body {
+export function unpacked(body: Body, gunzip: Gunzip, damaged: () => void): Body {
   const reader = body.getReader();
   let rest: ReadableStreamDefaultReader<Uint8Array> | null = null;
   const begin = async (): Promise<ReadableStreamDefaultReader<Uint8Array>> => {

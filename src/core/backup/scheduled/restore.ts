@@ -3,6 +3,7 @@ import type { Metrics } from "../../metrics/mod.ts";
 import {
   type Clock,
   delay,
+  type Gunzip,
   type Logger,
   type Timers,
   type TransferTimeout,
@@ -29,6 +30,7 @@ export interface RestoredNode {
 /** The part of a download that is the same for all sources. */
 export interface Receiver {
   readonly identity: IdentityFile;
+  readonly gunzip: Gunzip;
   readonly check: RestoredNode["check"];
   /** Called with the number of bytes that have arrived. */
   received(bytes: number): void;
@@ -51,6 +53,7 @@ export interface RestoreSource {
 
 interface RestorePorts {
   readonly identity: IdentityFile;
+  readonly gunzip: Gunzip;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;
@@ -134,6 +137,7 @@ export class Restore {
     const { downloader } = this.#ports.metrics;
     return {
       identity: this.#ports.identity,
+      gunzip: this.#ports.gunzip,
       check: (body) => this.#node.check(body),
       received: (bytes) => {
         downloader.download_bytes += bytes;

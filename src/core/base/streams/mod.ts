@@ -2,7 +2,7 @@
 
 export { Deferred } from "./deferred.ts";
 export { gather } from "./gather.ts";
-export { beginsAsGzip, gunzip, gzip } from "./gzip.ts";
+export { beginsAsGzip, gzip } from "./gzip.ts";
 export { interleave } from "./interleave.ts";
 export { peek, pulled } from "./peek.ts";
 export { reported } from "./reported.ts";

@@ -103,7 +103,7 @@ async function fetchScheduled(
   if (backup === null || timeMs === null) return failed(`${place.name}: there is no such backup`);
   const name = backup.key === place.key ? place.name : `${place.name} (${backup.key})`;
   let isDamaged = false;
-  const body = unpacked(await identity.decrypted(backup.body, name), () => {
+  const body = unpacked(await identity.decrypted(backup.body, name), ports.gunzip, () => {
     isDamaged = true;
   });
   try {

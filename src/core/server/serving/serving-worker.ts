@@ -62,6 +62,7 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
     authorizer: data.hasUsers ? users.authorize : null,
     userOf: users.userOf,
     revocations: new Revocations(async (origin) => (await link.call("isRevoked", origin)).isRevoked, timers),
+    gunzip: onMainOnly,
     temporaryFiles: { open: onMainOnly, freeBytes: onMainOnly },
     clock,
     timers,

@@ -5,6 +5,7 @@ import { createMetrics, Registry } from "../../../../src/core/metrics/mod.ts";
 import { answerRequest, FileError } from "../../../../src/core/ports/mod.ts";
 import type { Service } from "../../../../src/core/service/mod.ts";
 import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
+import { gunzip } from "../../../../src/runtime/shared/gunzip.ts";
 
 /** A call of the service: the method's name and its first argument. */
 export interface Call {
@@ -101,6 +102,7 @@ export class FakeNode {
       nodeId: "n1",
       loopback: null,
       authorizer: null,
+      gunzip,
       revocations: new Revocations(() => false, { after: () => () => undefined, soon: () => undefined }),
       userOf: () => null,
       takesTokens: false,

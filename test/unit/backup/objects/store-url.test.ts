@@ -33,7 +33,7 @@ test.each([
 test.each([
   ["?region=eu-west-1", {}, "https://b.s3.eu-west-1.amazonaws.com/p/x"],
   ["", { AWS_REGION: "r" }, "https://b.s3.r.amazonaws.com/p/x"],
-  ["?region=r&force-path-style=true&partSize=5", {}, "https://s3.r.amazonaws.com/b/p/x"],
+  ["?region=r&force-path-style=true&partSize=5&sign-accept-encoding=false", {}, "https://s3.r.amazonaws.com/b/p/x"],
   ["?endpoint=https://store", {}, "https://store/b/p/x"],
   ["?endpoint=store&forcePathStyle=no", {}, "https://b.store/p/x"],
   ["?endpoint=https://store/storage/v1/s3/", {}, "https://store/storage/v1/s3/b/p/x"],

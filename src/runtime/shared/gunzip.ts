@@ -1,0 +1,64 @@
+/** Uses `node:zlib`, because the web's `DecompressionStream` must reject a file of several members, as `cat` and bgzip write them. */
+import process from "node:process";
+import { garbage, hugeBodyBytes } from "../../core/base/mod.ts";
+import type { Gunzip } from "../../core/ports/mod.ts";
+
+/** Compressed bytes to decompress at a time. They can expand a thousandfold, and Deno does that on the calling thread. */
+const packedBytesMax = 16 * 1024;
+const outputChunkBytes = 64 * 1024;
+
+export const gunzip: Gunzip = (body, damaged) => {
+  const source = body.getReader();
+  const codec = process.getBuiltinModule("node:zlib").createGunzip({ chunkSize: outputChunkBytes });
+  const output: AsyncIterator<Uint8Array> = codec[Symbol.asyncIterator]();
+  /** The source's error or the reader's reason to cancel, neither of which is damage. */
+  let interruption: { readonly error: unknown } | null = null;
+  let fedBytes = 0;
+
+  async function feed(): Promise<void> {
+    let collectedBytes = 0;
+    for (let read = await source.read(); !read.done; read = await source.read()) {
+      for (let from = 0; from < read.value.length && !codec.destroyed; from += packedBytesMax) {
+        const piece = read.value.subarray(from, from + packedBytesMax);
+        fedBytes += piece.length;
+        await new Promise((written) => codec.write(piece, written));
+      }
+      if (codec.destroyed) return;
+      if (fedBytes - collectedBytes < hugeBodyBytes) continue;
+      collectedBytes = fedBytes;
+      garbage.collect("all");
+    }
+    codec.end();
+  }
+
+  function interrupt(error: unknown): void {
+    interruption ??= { error };
+    codec.destroy(new Error("the stream was interrupted"));
+  }
+
+  async function pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    try {
+      const { done, value } = await output.next();
+      // Readers may free a chunk's buffer, which zlib shares between its chunks.
+      if (!done) return controller.enqueue(new Uint8Array(value));
+      // zlib silently stops at a zero byte after a member, which could hide further members.
+      if (codec.bytesWritten < fedBytes) throw new TypeError("other bytes follow the gzip data");
+      controller.close();
+    } catch (error) {
+      if (interruption !== null) throw interruption.error;
+      damaged();
+      source.cancel(error).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  function cancel(reason: unknown): Promise<void> {
+    interrupt(reason);
+    return source.cancel(reason);
+  }
+
+  // An error reaches the reader through `output`, but that may not be listening yet.
+  codec.on("error", () => undefined);
+  feed().catch(interrupt);
+  return new ReadableStream<Uint8Array>({ pull, cancel }, { highWaterMark: 0 });
+};
