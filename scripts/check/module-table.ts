@@ -38,7 +38,11 @@ export const table: Readonly<Record<string, Module>> = {
   "sql/wasm": { modules: ["base"] },
   "sql/access": { modules: ["base", "sql/words"] },
   "sql/placement": { modules: ["base/names"] },
-  "sql/sqlite": { modules: ["base", "sql/access", "sql/placement", "sql/wasm", "sql/words"], types: ["ports"] },
+  "sql/bindings": { modules: ["base"], types: ["ports"] },
+  "sql/sqlite": {
+    modules: ["base", "sql/access", "sql/bindings", "sql/placement", "sql/wasm", "sql/words"],
+    types: ["ports"],
+  },
   loader: {
     modules: ["base", "sql/words", "sql/wasm", "sql/sqlite", "sql/extensions"],
     types: ["ports"],

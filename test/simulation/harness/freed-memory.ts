@@ -1,5 +1,5 @@
+import type { WasmExports } from "../../../src/core/sql/bindings/wasm-exports.ts";
 import { wasmFunction } from "../../../src/core/sql/sqlite/mod.ts";
-import type { WasmExports } from "../../../src/core/sql/sqlite/wasm-exports.ts";
 
 /** `SQLITE_CONFIG_GETMALLOC` and `SQLITE_CONFIG_LOOKASIDE`. */
 const Config = { getAllocator: 5, lookaside: 13 };

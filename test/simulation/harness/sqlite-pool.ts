@@ -1,5 +1,5 @@
+import type { WasmExports } from "../../../src/core/sql/bindings/wasm-exports.ts";
 import { wasmFunction } from "../../../src/core/sql/sqlite/mod.ts";
-import type { WasmExports } from "../../../src/core/sql/sqlite/wasm-exports.ts";
 import { overwriteFreedMemory } from "./freed-memory.ts";
 
 type Call = (...values: never[]) => unknown;

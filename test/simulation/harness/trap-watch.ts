@@ -1,4 +1,4 @@
-import { Heap } from "../../../src/core/sql/sqlite/heap.ts";
+import { Heap } from "../../../src/core/sql/bindings/heap.ts";
 
 let listener: ((error: unknown) => void) | null = null;
 const { markBroken, keepError } = Heap.prototype;

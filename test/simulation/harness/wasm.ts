@@ -1,5 +1,5 @@
 import { sqliteWasm } from "../../../scripts/build/sqlite-wasm.ts";
-import { Heap } from "../../../src/core/sql/sqlite/heap.ts";
+import { Heap } from "../../../src/core/sql/bindings/heap.ts";
 import { SqlitePool } from "./sqlite-pool.ts";
 
 let compiled: WebAssembly.Module | null = null;

@@ -30,7 +30,7 @@ export const sqlMutants: readonly Mutant[] = [
   {
     name: "cached-read-outlives-schema",
     about: "a view of constants keeps its rows after it was replaced",
-    file: "src/core/sql/sqlite/connection.ts",
+    file: "src/core/sql/sqlite/client-statements.ts",
     from: "if (idle.info.schemaGeneration ===",
     to: "if (idle.readonly || idle.info.schemaGeneration ===",
     ...search,

@@ -1,61 +1,15 @@
 import type { DatabaseIdentity, Hasher, Outcome, TableRules } from "../../base/mod.ts";
+import type {
+  DrawnValues,
+  SharedMemory,
+  SnapshotStore,
+  SqlResult,
+  Tenant,
+  TransactionStore,
+  WritablePageStore,
+} from "../bindings/mod.ts";
 import type { Placement } from "../placement/mod.ts";
 import type { StatementKind } from "../words/mod.ts";
-
-/**
- * Storage for a database's pages. The VFS converts SQLite's byte offsets to page numbers, so a store only sees whole
- * pages, of 512 to 65536 bytes. A store without pages is an empty database, whose page size the store determines.
- */
-export interface PageStore {
-  /** True if the store itself runs SQL in the same instance. That may grow WASM memory, so it must not read into a view of it. */
-  readonly isNested?: boolean;
-  readonly pageSize: number;
-  readonly pageCount: number;
-  /**
-   * Copies page `pgno` (1-based, at most `pageCount`) to `into`. `into` has exactly `pageSize` bytes and is often a
-   * view of WASM memory.
-   */
-  readPage(pgno: number, into: Uint8Array): void;
-  /**
-   * Returns the page in the store's own buffer, which saves a scan from allocating a view of WASM memory for each page. The bytes are
-   * read-only, and valid until the store's next call. Null means that the caller must use `readPage`.
-   */
-  viewPage?(pgno: number): Uint8Array | null;
-}
-
-/** The writer's store: receives the pages that a transaction changes. */
-export interface WritablePageStore extends PageStore {
-  /**
-   * Copies `bytes` (a view of WASM memory of `pageSize` bytes). May add any number of pages to the database. Returns false
-   * if the disk is full.
-   */
-  writePage(pgno: number, bytes: Uint8Array): boolean;
-  truncate(pageCount: number): void;
-}
-
-/** A reader's store, with one pinned snapshot at a time. */
-export interface SnapshotStore extends PageStore {
-  /** Pins a snapshot until `release`. Called when SQLite takes the SHARED lock. */
-  pin(): void;
-  release(): void;
-  /**
-   * A 32-bit number that is different for each snapshot. It replaces the file's change counter, so SQLite drops its
-   * page cache exactly when the snapshot has changed.
-   */
-  readonly stamp: number;
-  /** Changes whenever the next read may find a schema that another connection has written. Unlike `stamp`, it needs no pin. */
-  readonly view: number;
-  /** Returns all pages that may differ between the snapshot with this stamp and the pinned one, or null if unknown. */
-  changedSince?(stamp: number): Iterable<number> | null;
-  /** True while a backup reads the pages, which would gain nothing from a scan cache. */
-  readonly isBackup?: boolean;
-}
-
-/** Pages of an open transaction: those that it has written, over a pinned snapshot. */
-export interface TransactionStore extends SnapshotStore, WritablePageStore {
-  /** Called when SQLite has committed what it has written. */
-  onCommit?(): void;
-}
 
 /** SQLite's error message and extended result code. */
 export interface SqlError {
@@ -160,20 +114,16 @@ export interface RecordedStatement {
 }
 
 /** Is told about everything that goes into one run of a statement, and about everything that comes out. */
-export interface StatementTape {
+export interface StatementTape extends DrawnValues {
   readonly record: RecordedStatement;
   /** The first run, if this one is a replay. */
   readonly original: RecordedStatement | undefined;
   prepared(sql: Uint8Array, error: SqlError | null): void;
   /** Bytes are a view of WASM memory. */
   bound(index: number, storageClass: number, value: number | bigint | Uint8Array): void;
-  /** Returns the value that the first run got from `source` at this point, or else `fresh`. */
-  draw<T extends SqlResult>(source: string, fresh: T): T;
   /** `isIndirect` is true for the change of a trigger, a foreign key action or a virtual table. */
   changed(row: RowChange, isIndirect: boolean): void;
   stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void;
-  /** Reports that the run can't be replayed. */
-  spoil(): void;
 }
 
 /** How a connection's `INSERT … VALUES` statements get the IDs of new rows. */
@@ -445,21 +395,6 @@ export interface ConnectionOptions {
   readonly vacuumRefusal?: (connection: SqlConnection) => string | null;
 }
 
-/**
- * Thrown after a WASM trap or stack overflow, including one in an extension, and after a nested store has failed. The
- * instance and its open transactions are lost, but nothing else is.
- */
-export class SqliteCrash extends Error {
-  override readonly name = "SqliteCrash";
-}
-
-/** The crash with which the `Watchdog` ends a statement that SQLite itself has not interrupted in time. */
-export class StatementAborted extends SqliteCrash {
-  constructor() {
-    super("the statement did not stop at its time limit");
-  }
-}
-
 /** Thrown if a connection can't be opened because other instances use all memory. */
 export class NoMemoryError extends Error {
   override readonly name = "NoMemoryError";
@@ -496,36 +431,6 @@ export interface Sqlite {
   abandon(): void;
 }
 
-/** A final check of the process's memory before an instance grows. */
-export interface GrowthCheck {
-  /** Returns false if the process can't afford `bytes` more. `isKept` means that they outlive the statement. */
-  admit(bytes: number, isKept: boolean): boolean;
-  /** Like `admit`, for the small allocations of a small node. Only a process that is about to be killed refuses them. */
-  admitOrdinary(bytes: number): boolean;
-  /** Reports that the memory of a large instance was freed. */
-  freed(): void;
-}
-
-/** Memory limit that several instances share. */
-export interface SharedMemory {
-  /** Default: no check. */
-  readonly growth?: GrowthCheck | undefined;
-  /** Bytes that each instance may use without a reservation. */
-  readonly unsharedBytes: number;
-  /** An instance that grows beyond this size is replaced, as is any instance that needs a reservation. */
-  readonly keptBytes: number;
-  /** Whether an instance of this size is worth replacing now, although it is within the other limits. */
-  readonly isOversized?: ((sizeBytes: number) => boolean) | undefined;
-  /** Whether the node has too little memory for a second instance in a thread. */
-  readonly isSmall: boolean;
-  /**
-   * Reserves bytes for a database (null for the default one) before an instance or a buffer grows. Returns false if its
-   * quota is exhausted; SQLite then fails with "out of memory".
-   */
-  reserve(bytes: number, database: string | null): boolean;
-  release(bytes: number, database: string | null): void;
-}
-
 /** The memory that SQLite has allocated. */
 export interface MemoryUse {
   /** Total of all connections of the instance, without the stack and `scanBytes` (`ScanCaches.extraBytes`). */
@@ -543,23 +448,6 @@ export interface StatementWork {
   readonly autoIndexRows: number;
 }
 
-/** A named database, for the accounting of temporary space and of statements. */
-export interface Tenant {
-  readonly name: string;
-  /** Size limit for the temporary tables of all its connections to one instance. */
-  readonly tableBytesMax?: number | undefined;
-}
-
-/** A temporary file on disk. Closing deletes it. */
-export interface ScratchDisk {
-  /** Returns the number of bytes read. */
-  readAt(into: Uint8Array, position: number): number;
-  /** Returns false if the disk is full. */
-  writeAt(from: Uint8Array, position: number): boolean;
-  truncate(sizeBytes: number): void;
-  close(): void;
-}
-
 /** An argument of a SQL function. For TEXT and numbers, `bytes` is the value cast to UTF-8 text. NULL has no bytes. */
 export interface SqlArgument {
   readonly type: number;
@@ -568,9 +456,6 @@ export interface SqlArgument {
   /** A view of WASM memory, valid until another argument is read or the function returns. */
   readonly bytes: Uint8Array;
 }
-
-/** A function's result. A bigint or boolean becomes an INTEGER, a number a REAL. */
-export type SqlResult = bigint | boolean | number | string | Uint8Array | null;
 
 /** Services for a running function. */
 export interface FunctionContext {

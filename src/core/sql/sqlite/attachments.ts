@@ -1,6 +1,7 @@
 import { protocolTexts } from "../../base/mod.ts";
+import type { TransactionStore } from "../bindings/mod.ts";
 import { quotedName } from "../words/mod.ts";
-import type { ConnectionOptions, SqlConnection, TransactionStore } from "./api.ts";
+import type { ConnectionOptions, SqlConnection } from "./api.ts";
 
 /** SQLite's own limit. */
 export const attachedMax = 10;

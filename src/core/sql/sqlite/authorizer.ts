@@ -1,8 +1,7 @@
+import { Action, type Heap, Verdict } from "../bindings/mod.ts";
 import { foldCase, quotedText } from "../words/mod.ts";
 import { type ConnectionOptions, mayOnlyRead } from "./api.ts";
-import { Action, Verdict } from "./codes.ts";
 import type { Settings } from "./connection-settings.ts";
-import type { Heap } from "./heap.ts";
 import { type InnerTableGuard, mayLoadContent } from "./inner-tables.ts";
 import { type ObservedWrites, savepointTable } from "./observed-writes.ts";
 import { mayBeReserved, namedDatabases, ownTableContents } from "./own-tables.ts";
@@ -11,9 +10,16 @@ import { pragmaRules } from "./pragma-rules.ts";
 import { rowIdFunction } from "./reserved-row-ids.ts";
 import type { SchemaFilter } from "./schema-filter.ts";
 import { allowsShortRead, allowsShortWrite } from "./short-statements.ts";
+import type { StatementFacts } from "./statement-facts.ts";
 import type { TableGuard } from "./table-guard.ts";
 
 export type Role = "writer" | "session" | "reader";
+
+/**
+ * Whose SQL is being compiled or run. `internal` may do everything. `nested` has neither a time limit nor an observer, and so must not
+ * change users' tables, which could fire their triggers.
+ */
+type Author = "client" | "internal" | "nested";
 
 interface Owner {
   readonly heap: Heap;
@@ -36,26 +42,16 @@ export class Authorizer {
   mayHaveLoaded = false;
   /** The table of the rewritten INSERT that is being prepared, or null. */
   reservedTable: string | null = null;
-  /** True while internal SQL is running, for which the authorizer allows everything. */
-  trusted = false;
-  /** True during `runNested`, which has neither a time limit nor an observer, and so must not fire users' triggers. */
-  isNested = false;
+  /** It stays set while a statement runs, because SQLite may then compile it again. */
+  author: Author = "client";
   /** The authorizer's reason for a refusal. SQLite's own message is only "not authorized". */
   refusal: string | null = null;
-  /** True if the statement being prepared sets a PRAGMA of the connection. */
-  setsPragma = false;
-  searchesRows = false;
-  checksIntegrity = false;
-  callsChanges = false;
-  rebuildsTable = false;
-  /** Set when a session prepares the creation of a temporary object, which the writer would refuse. */
-  createsTemporary = false;
   /** True if a PRAGMA may have changed the writer's `temp` database, which all requests share. */
   isTempChanged = false;
-  /** A query to run in place of the PRAGMA being prepared, which the authorizer has turned into a no-op. Null for none. */
-  answer: string | null = null;
   /** See `innerTablePrefixes`. Only short writes use it, and they can't change the schema. Null before the first use. */
   innerPrefixes: readonly string[] | null = null;
+  /** Null while a statement runs. The calls then come from a virtual table's module, or repeat what is known. */
+  #facts: StatementFacts | null = null;
   readonly #owner: Owner;
   readonly #role: Role;
   readonly #isShort: boolean;
@@ -78,36 +74,43 @@ export class Authorizer {
     this.#tableGuard = tableGuard;
   }
 
-  /** Call before a statement is prepared. */
-  begin(): void {
-    this.refusal = this.answer = null;
-    this.setsPragma = this.searchesRows = this.checksIntegrity = this.callsChanges = this.rebuildsTable = false;
-    this.#innerGuard.begin();
-    if (!this.trusted) this.#owner.analyses.begin();
+  /** Fills in `facts` while `compile` runs, and returns its result code. */
+  collect(facts: StatementFacts, compile: () => number): number {
+    const outer = this.#facts;
+    this.#facts = facts;
+    this.refusal = null;
+    if (this.author === "client") this.#owner.analyses.begin();
     this.#owner.schemaFilter.begin();
+    try {
+      return compile();
+    } finally {
+      this.#facts = outer;
+    }
   }
 
   /** SQLite's callback. All arguments but the first are pointers, or 0. */
   authorize(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     const { heap } = this.#owner;
-    if (this.isNamed && !(this.trusted && action === Action.pragma))
+    if (this.isNamed && (this.author === "client" || action !== Action.pragma))
       this.mayHaveLoaded ||= mayLoadContent(heap.bytes, action, first);
-    if (this.isNested && changesUserTable(heap, action, first))
+    if (this.author === "nested" && changesUserTable(heap, action, first))
       return this.#refuse(`table ${heap.string(first)} has a foreign key to an internal table`);
     const tableGuard = this.#tableGuard;
     if (tableGuard.isInspecting) {
       tableGuard.note(action, first, second, trigger);
       return this.#isShort ? this.#authorizeShort(action, first, second, database, trigger) : Verdict.ok;
     }
-    if (this.trusted) return Verdict.ok;
+    if (this.author !== "client") return Verdict.ok;
     const refusal = tableGuard.rights && tableGuard.refusal(tableGuard.rights, action, first, second);
     return refusal === null ? this.#authorizeClient(action, first, second, database, trigger) : this.#refuse(refusal);
   }
 
   #authorizeClient(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     const { heap } = this.#owner;
-    this.searchesRows ||= action === Action.select || action === Action.update || action === Action.delete;
-    this.#owner.schemaFilter.note(action, first, database);
+    const facts = this.#facts;
+    if (facts !== null)
+      facts.searchesRows ||= action === Action.select || action === Action.update || action === Action.delete;
+    this.#owner.schemaFilter.note(facts, action, first, database);
     if (this.#owner.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
     const ownTable = ownTableRefusal(heap, this, action, first);
     if (ownTable !== null) return this.#refuse(ownTable);
@@ -136,42 +139,39 @@ export class Authorizer {
 
   #authorizeOrdinary(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     const { heap } = this.#owner;
-    this.#innerGuard.note(action, first, second);
     if (action === Action.analyze && this.#owner.analyses.isForbidden) return this.#refuse(mayOnlyRead);
     this.#owner.analyses.note(action, first, database);
-    this.createsTemporary ||= this.#role === "session" && insertsIntoTemp(heap, action, database);
-    this.callsChanges ||= action === Action.call && heap.string(second) === "changes";
-    this.rebuildsTable ||= action === Action.insert && trigger === 0 && isRebuiltTable(heap, first);
-    this.checksIntegrity ||= isIntegrityCheck(heap, action, first);
+    const facts = this.#facts;
+    if (facts !== null) {
+      this.#innerGuard.note(facts, action, first, second);
+      facts.writesTemporary ||= this.#role === "session" && insertsIntoTemp(heap, action, database);
+      facts.callsChanges ||= action === Action.call && heap.string(second) === "changes";
+      facts.rebuildsTable ||= action === Action.insert && trigger === 0 && isRebuiltTable(heap, first);
+      facts.checksIntegrity ||= isIntegrityCheck(heap, action, first);
+    }
     if (action === Action.pragma) {
       this.isTempChanged ||= this.isWriter && heap.stringOrNull(database)?.toLowerCase() === "temp";
-      return this.#authorizePragma(heap.string(first).toLowerCase(), second, database);
+      return this.#authorizePragma(
+        heap.string(first).toLowerCase(),
+        heap.stringOrNull(second),
+        heap.stringOrNull(database),
+      );
     }
     const refusal = actionRefusal(heap, this, action, first, database);
     return refusal === null ? Verdict.ok : this.#refuse(refusal);
   }
 
-  /** `argument` and `database` are pointers, or 0. */
-  #authorizePragma(name: string, argument: number, database: number): Verdict {
-    if (name === "table_list") {
-      const table = argument === 0 ? "" : quotedText(this.#owner.heap.string(argument));
-      const where =
-        database === 0 ? "" : `WHERE schema = ${quotedText(this.#owner.heap.string(database))} COLLATE NOCASE`;
-      // A PRAGMA's columns belong to no table, and neither do these expressions.
-      const columns = ["schema", "name", "type", "ncol", "wr", "strict"].map((column) => `+${column} AS ${column}`);
-      this.answer = `SELECT ${columns} FROM pragma_table_list(${table}) ${where}`;
-    }
+  #authorizePragma(name: string, argument: string | null, database: string | null): Verdict {
     const rule = pragmaRules[name];
-    if (rule?.kind === "refused") return this.#refuse(`PRAGMA ${name} is not supported: ${rule.why}`);
-    if (rule?.kind === "constant") this.answer = `SELECT '${rule.value}' AS ${name}`;
-    // A table-valued function such as `pragma_journal_mode` reads the value itself.
-    if (argument === 0) return Verdict.ok;
-    if (rule?.kind === "reading") return this.#refuse(`PRAGMA ${name} can't be set: ${rule.why}`);
-    if (rule?.kind === "fixed" && rule.returnsValue) this.answer = `PRAGMA ${name}`;
-    if (rule?.kind === "setting") {
-      this.#owner.settings.arguments.set(name, this.#owner.heap.string(argument));
-      this.setsPragma = true;
+    if (this.#facts !== null) {
+      this.#facts.answer ??= pragmaAnswer(name, argument, database);
+      this.#facts.setsPragma ||= rule?.kind === "setting" && argument !== null;
     }
+    if (rule?.kind === "refused") return this.#refuse(`PRAGMA ${name} is not supported: ${rule.why}`);
+    // A table-valued function such as `pragma_journal_mode` reads the value itself.
+    if (argument === null) return Verdict.ok;
+    if (rule?.kind === "reading") return this.#refuse(`PRAGMA ${name} can't be set: ${rule.why}`);
+    if (rule?.kind === "setting") this.#owner.settings.arguments.set(name, argument);
     return rule?.kind === "fixed" || rule?.kind === "constant" ? Verdict.ignore : Verdict.ok;
   }
 
@@ -179,6 +179,19 @@ export class Authorizer {
     this.refusal ??= why;
     return Verdict.deny;
   }
+}
+
+/** Returns the query that runs in place of a PRAGMA, or null. */
+function pragmaAnswer(name: string, argument: string | null, database: string | null): string | null {
+  const rule = pragmaRules[name];
+  if (rule?.kind === "constant") return `SELECT '${rule.value}' AS ${name}`;
+  if (rule?.kind === "fixed" && rule.returnsValue && argument !== null) return `PRAGMA ${name}`;
+  if (name !== "table_list") return null;
+  const table = argument === null ? "" : quotedText(argument);
+  const where = database === null ? "" : `WHERE schema = ${quotedText(database)} COLLATE NOCASE`;
+  // A PRAGMA's columns belong to no table, and neither do these expressions.
+  const columns = ["schema", "name", "type", "ncol", "wr", "strict"].map((column) => `+${column} AS ${column}`);
+  return `SELECT ${columns} FROM pragma_table_list(${table}) ${where}`;
 }
 
 /** Prefixes that match every name. */

@@ -1,8 +1,7 @@
 import { assert, databaseIdentity } from "../../base/mod.ts";
 import { pragmaRefusal } from "../access/mod.ts";
+import { DatabaseConfig, type Heap } from "../bindings/mod.ts";
 import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
-import { DatabaseConfig } from "./codes.ts";
-import type { Heap } from "./heap.ts";
 import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
 
 /** PRAGMAs that don't return what was set. */

@@ -5,18 +5,13 @@
  */
 
 import { done, type Outcome } from "../../base/mod.ts";
+import { Action, ResultCode } from "../bindings/mod.ts";
 import { innerEndings, moduleOf, quotedName } from "../words/mod.ts";
 import type { SqlConnection, SqlError } from "./api.ts";
-import { Action, ResultCode } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
+import type { StatementFacts, TableChange } from "./statement-facts.ts";
 import { textRows } from "./text-rows.ts";
-
-/** A table that a statement changes, and the word for the change in SQLite's messages. */
-export interface TableChange {
-  readonly table: string;
-  readonly verb: "modified" | "dropped" | "altered";
-}
 
 /** For each shadow table suffix of the built-in modules, a column that such a table has. */
 const typicalColumns: ReadonlyMap<string, string> = new Map(
@@ -84,43 +79,26 @@ export function ownerFinder(
 export class InnerTableGuard {
   readonly #connection: NativeConnection;
   readonly #schema: ParsedSchema;
-  #isWatching = false;
-  /** Pointer to the name of the last changed table. */
-  #lastName = 0;
-  #changes: TableChange[] | null = null;
 
   constructor(connection: NativeConnection, schema: ParsedSchema) {
     this.#connection = connection;
     this.#schema = schema;
   }
 
-  /** Starts recording. Writes that are reported after `end`, while a statement runs, come from the modules themselves. */
-  begin(): void {
-    this.#isWatching = true;
-    this.#lastName = 0;
-    this.#changes = null;
-  }
-
   /** Records one authorizer call. `first` and `second` are its pointer arguments. */
-  note(action: number, first: number, second: number): void {
-    const verb = this.#isWatching ? verbOf(action) : null;
+  note(facts: StatementFacts, action: number, first: number, second: number): void {
+    const verb = verbOf(action);
     const name = action === Action.alterTable ? second : first;
     // An UPDATE has a call for each column.
-    if (verb === null || name === this.#lastName) return;
-    this.#lastName = name;
+    if (verb === null || name === facts.lastChangedName) return;
+    facts.lastChangedName = name;
     const { heap, extensions } = this.#connection.shared;
     // Decoding every name would make the preparation of a short write a third slower.
     if (extensions === null && !hasEnding(heap.bytes, name, typicalEndings)) return;
     const table = heap.string(name);
-    if (this.#changes?.some((change) => change.table === table)) return;
+    if (facts.guardedChanges?.some((change) => change.table === table)) return;
     const isNamedSo = splits(table).some(([, ending]) => typicalColumns.has(ending) || this.#isExtensions(ending));
-    if (isNamedSo) this.#changes = [...(this.#changes ?? []), { table, verb }];
-  }
-
-  /** Stops recording. Returns the writes to tables that are named like shadow tables, or null. */
-  end(): readonly TableChange[] | null {
-    this.#isWatching = false;
-    return this.#changes;
+    if (isNamedSo) facts.guardedChanges = [...(facts.guardedChanges ?? []), { table, verb }];
   }
 
   /** A cheap pre-check for `refusal` that runs no query. Returns false if none of the tables can be a shadow table. */

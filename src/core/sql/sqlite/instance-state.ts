@@ -1,7 +1,6 @@
 import type { Hasher } from "../../base/mod.ts";
-import type { Clock, Entropy } from "../../ports/mod.ts";
-import type { AddedFunction, ScratchDisk, SharedMemory, SqlConnection, SqlFunction } from "./api.ts";
-import type { Caller, Heap, ScratchBuffer } from "./heap.ts";
+import type { Caller, Heap, ScratchBuffer, SharedMemory, VfsPorts } from "../bindings/mod.ts";
+import type { AddedFunction, SqlConnection, SqlFunction, StatementTape } from "./api.ts";
 import type { ReplayableFunctions } from "./replayable-functions.ts";
 import type { RowIdSequences } from "./row-id-sequences.ts";
 import type { Watchdog } from "./watchdog.ts";
@@ -36,9 +35,7 @@ export interface BuiltIns {
 }
 
 /** Services that replace those of the operating system. */
-export interface SqlitePorts {
-  readonly clock: Clock;
-  readonly entropy: Entropy;
+export interface SqlitePorts extends VfsPorts {
   /** Functions of all connections, except those for short statements. Default: none. */
   readonly functions?: readonly AddedFunction[];
   /** Creates them for a new instance. A module calls `revealSchema` before it reads a schema table. Default: none. */
@@ -70,18 +67,6 @@ export interface SqlitePorts {
    * tables, which SQLite gives 16 MiB each. Default: no limit.
    */
   readonly softHeapBytes?: number | null;
-  /** Limit for temporary files in memory. Default: 8 MiB. */
-  readonly scratchMemoryBytesMax?: number;
-  /**
-   * Size limit for the instance's temporary files, plus 50 % headroom (see `Budget`). Beyond it, statements fail with
-   * SQLITE_FULL. Default: 1 GiB.
-   */
-  readonly scratchBytesMax?: number;
-  /**
-   * Creates a disk file for long temporary files, or returns null if the disk is full. Default: temporary files are in
-   * memory.
-   */
-  readonly openScratchDisk?: () => ScratchDisk | null;
 }
 
 /** State and C callbacks that all connections of an instance share. */
@@ -121,6 +106,7 @@ export type WriteHooks = Readonly<Record<"preupdate" | "rollback" | "name" | "mo
 
 /** A connection as the other parts of this module see it, with access to the `sqlite3` object. */
 export interface NativeConnection extends SqlConnection, Caller {
+  readonly tape: StatementTape | null;
   readonly heap: Heap;
   readonly shared: InstanceState;
   /** Pointer to the `sqlite3`, and the number by which the C callbacks identify the connection. */

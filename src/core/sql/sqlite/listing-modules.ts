@@ -1,10 +1,9 @@
 /** Virtual tables that stand in for `sqlite_schema` and `pragma_table_list` without quolite's own tables, and add `pragma_encoding`. */
 
 import { present } from "../../base/mod.ts";
+import { type Heap, ResultCode, type ScratchBuffer, transientDestructor } from "../bindings/mod.ts";
 import { foldCase, quotedName } from "../words/mod.ts";
 import { StorageClass } from "./api.ts";
-import { ResultCode, transientDestructor } from "./codes.ts";
-import type { Heap, ScratchBuffer } from "./heap.ts";
 import { isHiddenTable } from "./own-tables.ts";
 
 /** What the modules need from a connection's `SchemaFilter`. */

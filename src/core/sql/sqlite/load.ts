@@ -1,35 +1,42 @@
 import { assert, ConfigurationError, createHasher, type Hasher, present } from "../../base/mod.ts";
+import {
+  Action,
+  CSystem,
+  configPageCache,
+  DatabaseConfig,
+  Heap,
+  LimitId,
+  OpenFlag,
+  type PageFile,
+  ReaderFile,
+  ResultCode,
+  ScanCaches,
+  ScanFile,
+  ScratchBuffer,
+  type SnapshotStore,
+  StatementAborted,
+  stackBytes,
+  type TransactionStore,
+  Vfs,
+  type WasmExports,
+  WasmMemory,
+  type WritablePageStore,
+  WriterFile,
+} from "../bindings/mod.ts";
 import { connectChecks, withSqliteChecks } from "../wasm/mod.ts";
 import { builtInModules } from "../words/mod.ts";
-import {
-  type ConnectionOptions,
-  NoMemoryError,
-  type SnapshotStore,
-  type SqlConnection,
-  type Sqlite,
-  StatementAborted,
-  type TransactionStore,
-  type WritablePageStore,
-} from "./api.ts";
+import { type ConnectionOptions, NoMemoryError, type SqlConnection, type Sqlite } from "./api.ts";
 import { attachedMax } from "./attachments.ts";
-import { CSystem } from "./c-system.ts";
-import { Action, configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
-import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
 import type { BuiltIns, InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
 import { listingModules } from "./listing-modules.ts";
 import { makeWriteHooks, ObservedWrites } from "./observed-writes.ts";
-import { type PageFile, ReaderFile, ScanFile, WriterFile } from "./page-file.ts";
 import { type ReplayableFunctions, replayableFunctions } from "./replayable-functions.ts";
 import { rowIdFunction } from "./reserved-row-ids.ts";
 import { RowIdSequences } from "./row-id-sequences.ts";
-import { ScanCaches } from "./scan-cache.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { type Definition, define, SqlFunctions } from "./sql-functions.ts";
 import { bindScratchBytes } from "./statement.ts";
-import { Vfs } from "./vfs.ts";
-import type { WasmExports } from "./wasm-exports.ts";
-import { WasmMemory } from "./wasm-memory.ts";
 import { Watchdog } from "./watchdog.ts";
 
 /** Length limit of strings, blobs and rows. */

@@ -1,7 +1,25 @@
-/** sql/sqlite: SQLite's WASM build: bindings, VFS, connections, forbidden SQL. */
+/** sql/sqlite: SQLite's instances, connections and statements, and the SQL that clients may not run. */
+export {
+  type GrowthCheck,
+  type Heap,
+  namingRandomRowId,
+  outOfMemory,
+  type PageStore,
+  ResultCode,
+  type ScratchDisk,
+  type SharedMemory,
+  type SnapshotStore,
+  SqliteCrash,
+  type SqlResult,
+  StatementAborted,
+  type Tenant,
+  type TransactionStore,
+  tempIndex,
+  transientDestructor,
+  type WritablePageStore,
+  wasmFunction,
+} from "../bindings/mod.ts";
 export * from "./api.ts";
-export { namingRandomRowId, outOfMemory, ResultCode, tempIndex, transientDestructor } from "./codes.ts";
-export { type Heap, wasmFunction } from "./heap.ts";
 export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
 export type { BuiltIns, ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-state.ts";
 export { loadSqlite } from "./load.ts";

@@ -1,7 +1,6 @@
 import { assert, present } from "../../base/mod.ts";
+import { type Heap, ResultCode } from "../bindings/mod.ts";
 import type { SqlStatement, WriteObserver, WritingStatement } from "./api.ts";
-import { ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
 import type { NativeConnection, WriteHooks } from "./instance-state.ts";
 import { HookedRow } from "./row-change.ts";
 

@@ -1,4 +1,4 @@
-import type { Heap } from "./heap.ts";
+import type { Heap } from "../bindings/mod.ts";
 
 /** Returns whether the name at a pointer has the underscore of `sqlite_`, which rules out most names without decoding them. */
 export const mayBeReserved = (heap: Heap, name: number): boolean => heap.bytes[name + "sqlite".length] === 0x5f;

@@ -13,11 +13,10 @@
  * that the cluster has refused. Whoever shows such pages must compare the schema's bytes, and call `relocate` or `forget` if they differ.
  */
 import type { Outcome } from "../../base/mod.ts";
+import { Action, type Heap, ResultCode, type SnapshotStore } from "../bindings/mod.ts";
 import { ParsedTrees, type Placement } from "../placement/mod.ts";
 import { quotedName, WordReader } from "../words/mod.ts";
-import type { SnapshotStore, SqlConnection, SqlError } from "./api.ts";
-import { Action, ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
+import type { SqlConnection, SqlError } from "./api.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import { mayBeReserved } from "./own-tables.ts";
 

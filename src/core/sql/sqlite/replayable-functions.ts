@@ -1,7 +1,6 @@
+import { type Heap, ResultCode } from "../bindings/mod.ts";
 import { failFunction } from "../words/mod.ts";
 import { StorageClass } from "./api.ts";
-import { ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
 import type { Definition } from "./sql-functions.ts";
 
 export type ReplayableFunctions = Readonly<Record<"random" | "randomblob" | "rowId" | "fail", Definition>>;

@@ -153,7 +153,7 @@ export class ReservedRowIds implements RowIds {
     this.#hasWritten ||= !statement.readonly;
     const isParallel = this.#isParallel(tape);
     const isNeeded =
-      statement.explain === 0 && (statement.info.searchesRows || (isParallel && statement.countsChanges));
+      statement.explain === 0 && (statement.info.facts.searchesRows || (isParallel && statement.countsChanges));
     if (isParallel || this.#connection.shared.sequences.isInUse) {
       for (const earlier of this.#postponed.splice(0)) this.#explain(earlier, earlier.text);
       this.#plan = isNeeded ? this.#explain(statement, sql) : null;
@@ -173,7 +173,7 @@ export class ReservedRowIds implements RowIds {
     const known = attached.size > 0 ? undefined : this.#plans.get(statement);
     const plan = (known?.generation === generation ? known.plan : null) ?? planOf(this.#connection, sql);
     if (plan !== known?.plan) this.#plans.set(statement, { plan, generation });
-    this.#isAllOrdered ||= statement.info.searchesRows && !plan?.ordered;
+    this.#isAllOrdered ||= statement.info.facts.searchesRows && !plan?.ordered;
     for (const table of plan?.ordered ?? []) this.#ordered.add(this.#keyOf(tenant?.name, table));
     return plan;
   }

@@ -1,6 +1,5 @@
+import { Action, type Heap, ResultCode } from "../bindings/mod.ts";
 import type { ChangedValue, RowChange } from "./api.ts";
-import { Action, ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
 import type { NativeConnection } from "./instance-state.ts";
 
 const operations: Readonly<Record<number, RowChange["operation"]>> = {

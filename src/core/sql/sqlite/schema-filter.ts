@@ -6,12 +6,13 @@
  * table's key in SQLite's hash of tables, and the name resolves to `listingModules` instead.
  */
 
+import { Action, tempIndex } from "../bindings/mod.ts";
 import { eachToken, foldCase, nameOf, type Token, tokenAt, wordFinder } from "../words/mod.ts";
-import { Action, tempIndex } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ListingOwner } from "./listing-modules.ts";
 import { isHiddenTable, mayBeHidden, mayBeReserved } from "./own-tables.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
+import type { StatementFacts } from "./statement-facts.ts";
 
 interface Owner extends NativeConnection {
   readonly schema: ParsedSchema;
@@ -20,12 +21,17 @@ interface Owner extends NativeConnection {
 /** Offsets in SQLite's private structure `HashElem`. The tests fail if a new SQLite moves them. */
 const at = { data: 8, key: 12 } as const;
 const joinsByName = wordFinder(["using", "natural"]);
+const decoder = new TextDecoder();
+
+function addListed(facts: StatementFacts, database: string): void {
+  if (database === "temp") return;
+  facts.listedDatabases ??= new Set();
+  facts.listedDatabases.add(database);
+}
 
 /** One for each connection. The authorizer tells it which schema tables a statement reads. */
 export class SchemaFilter implements ListingOwner {
   readonly #connection: Owner;
-  /** The databases whose schema tables the statement being prepared reads. */
-  readonly #read = new Set<string>();
   /** True once the statement being prepared has changed the schema table. Its later reads are SQLite's own. */
   #isChanging = false;
   /** Index of the database that the virtual table stands in for, or null. */
@@ -36,19 +42,13 @@ export class SchemaFilter implements ListingOwner {
     this.#connection = connection;
   }
 
-  /** Whether the statement that was prepared last reads a schema table. */
-  get isRead(): boolean {
-    return this.#read.size > 0;
-  }
-
   /** Call before a statement is prepared. */
   begin(): void {
-    if (this.isRead) this.#read.clear();
     this.#isChanging = false;
   }
 
   /** Records one authorizer call. `table` and `database` are pointers. */
-  note(action: number, table: number, database: number): void {
+  note(facts: StatementFacts | null, action: number, table: number, database: number): void {
     const { heap } = this.#connection;
     if (action === Action.alterTable) this.#isChanging = true;
     const isCreation = action === Action.createTable || action === Action.createTempTable;
@@ -59,32 +59,33 @@ export class SchemaFilter implements ListingOwner {
     if (!/^sqlite_(?:temp_)?(?:master|schema)$/.test(tableName)) return;
     const name = foldCase(heap.stringOrNull(database) ?? (tableName.includes("temp") ? "temp" : "main"));
     if (action !== Action.read) this.#isChanging = true;
-    else if (!this.#isChanging && name !== "temp") this.#read.add(name);
+    else if (!this.#isChanging && facts !== null) addListed(facts, name);
   }
 
   /** Call after a query is prepared. The authorizer isn't told about a table whose columns are only read by USING or NATURAL. */
-  noteJoins(sql: string): void {
+  noteJoins(facts: StatementFacts, text: Uint8Array): void {
+    const sql = decoder.decode(text);
     if (this.#isChanging || !joinsByName(sql)) return;
     let qualifier: Token | undefined;
     let dot: Token | undefined;
     for (const token of eachToken(sql)) {
       if ((token.type === "word" || token.type === "name") && /^sqlite_(?:master|schema)$/.test(nameOf(token))) {
         const name = dot?.text === "." ? nameOf(qualifier) : "main";
-        if (name !== "temp" && tokenAt(sql, token.end)?.text !== ".") this.#read.add(name);
+        if (tokenAt(sql, token.end)?.text !== ".") addListed(facts, name);
       }
       [qualifier, dot] = [dot, token];
     }
   }
 
   /**
-   * Returns the index of the database whose schema table the last statement reads, if it has tables to hide. A module can't tell by which
+   * Returns the index of the database whose schema table a statement reads, if it has tables to hide. A module can't tell by which
    * database it was named, so the result is null for a statement that reads the schema tables of several.
    */
-  target(): number | null {
+  target(listed: ReadonlySet<string>): number | null {
     const { heap, database } = this.#connection;
-    if (this.#read.size !== 1) return null;
+    if (listed.size !== 1) return null;
     for (const [index, entry] of this.#prefixedTables()) {
-      const isRead = this.#read.has(foldCase(heap.string(heap.exports.sqlite3_db_name(database, index))));
+      const isRead = listed.has(foldCase(heap.string(heap.exports.sqlite3_db_name(database, index))));
       if (isRead && isHiddenTable(heap.string(heap.word(entry + at.key)))) return index;
     }
     return null;

@@ -1,5 +1,5 @@
+import { Action } from "../bindings/mod.ts";
 import { isBlankFrom, WordReader } from "../words/mod.ts";
-import { Action } from "./codes.ts";
 
 // Decides which statements may run on a connection for short statements (`ConnectionOptions.isShort`). SQLite can only be interrupted
 // between VM steps, and hardly at all while it prepares a statement. So anything that may be slow in between is rejected:

@@ -1,4 +1,5 @@
 /** The C functions of aggregates. */
+import { type Heap, ResultCode, type SqlResult } from "../bindings/mod.ts";
 import {
   type FunctionContext,
   type GroupStep,
@@ -6,11 +7,8 @@ import {
   type SqlArgument,
   type SqlGroup,
   type SqlGroupFunction,
-  type SqlResult,
   StorageClass,
 } from "./api.ts";
-import { ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
 
 /** Pointers to the C functions of an aggregate. One that does not work in windows has 0 as `inverse` and `value`. */
 export type GroupCalls = Readonly<Record<GroupStep, number>>;

@@ -1,8 +1,14 @@
 import { assert, messageOf, present } from "../../base/mod.ts";
-import type { AddedFunction, CFunction, FunctionContext, SqlArgument, SqlResult, WasmImports } from "./api.ts";
-import { StatementAborted } from "./api.ts";
-import { FunctionFlag, ResultCode, transientDestructor } from "./codes.ts";
-import { type Heap, ScratchBuffer } from "./heap.ts";
+import {
+  FunctionFlag,
+  type Heap,
+  ResultCode,
+  ScratchBuffer,
+  type SqlResult,
+  StatementAborted,
+  transientDestructor,
+} from "../bindings/mod.ts";
+import type { AddedFunction, CFunction, FunctionContext, SqlArgument, WasmImports } from "./api.ts";
 import { type GroupCalls, groupCalls, numberCalls } from "./sql-aggregates.ts";
 
 /** Bytes of arguments between two interrupt checks. SQLite itself counts only the steps of its VM. */

@@ -1,5 +1,5 @@
+import { type Heap, ScratchBuffer } from "../bindings/mod.ts";
 import { statementEnd } from "../words/mod.ts";
-import { type Heap, ScratchBuffer } from "./heap.ts";
 
 /** Minimum length of the part that is copied from a long text. */
 const windowBytes = 64 * 1024;

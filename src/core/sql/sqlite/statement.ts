@@ -1,3 +1,14 @@
+import {
+  type Heap,
+  ResultCode,
+  statusAutoIndexRows,
+  statusPreparations,
+  statusRuns,
+  statusScanSteps,
+  statusVmSteps,
+  transientDestructor,
+  type WasmExports,
+} from "../bindings/mod.ts";
 import type { ParameterizedSql, StatementKind } from "../words/mod.ts";
 import {
   type Decode,
@@ -7,22 +18,11 @@ import {
   type StatementWork,
   StorageClass,
 } from "./api.ts";
-import {
-  ResultCode,
-  statusAutoIndexRows,
-  statusPreparations,
-  statusRuns,
-  statusScanSteps,
-  statusVmSteps,
-  transientDestructor,
-} from "./codes.ts";
-import type { Heap } from "./heap.ts";
-import type { TableChange } from "./inner-tables.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { Analyses, ParsedSchema } from "./parsed-schema.ts";
 import type { SchemaFilter } from "./schema-filter.ts";
+import type { StatementFacts } from "./statement-facts.ts";
 import type { TableGuard } from "./table-guard.ts";
-import type { WasmExports } from "./wasm-exports.ts";
 
 const int32Max = 0x7fffffff;
 /** Values up to this size are bound from a scratch buffer, which SQLite copies. Larger ones are handed over without that copy. */
@@ -44,15 +44,10 @@ interface StatementInfo {
   /** Length of the statement's own text, up to SQLite's tail. */
   readonly length: number;
   readonly outsideTransaction: boolean;
-  /** True if it selects, updates or deletes, also in a trigger. No other statement can depend on the order of rows. */
-  readonly searchesRows: boolean;
-  readonly callsChanges: boolean;
+  readonly facts: Readonly<StatementFacts>;
+  readonly isReadonly: boolean;
   /** True for a client's ANALYZE or PRAGMA. */
   readonly mayAnalyze: boolean;
-  /** True for an INSERT into a table for which `isRebuiltTable` holds. */
-  readonly rebuildsTable: boolean;
-  /** Its writes to tables that are named like shadow tables; null for none. */
-  readonly guardedChanges: readonly TableChange[] | null;
   readonly changesSchema: boolean;
   /** The `generation` of the schema from which it was compiled. */
   readonly schemaGeneration: number;
@@ -60,7 +55,7 @@ interface StatementInfo {
   readonly filteredSchema: number | null;
 }
 
-interface Owner extends NativeConnection {
+export interface StatementOwner extends NativeConnection {
   readonly closed: boolean;
   readonly observed: object | null;
   readonly schema: ParsedSchema;
@@ -88,7 +83,7 @@ export class Statement implements SqlStatement {
   /** Set while a client with table rules holds the statement. */
   guard: TableGuard | null = null;
   summary: string | null = null;
-  readonly #owner: Owner;
+  readonly #owner: StatementOwner;
   readonly #heap: Heap;
   readonly #exports: WasmExports;
   /** True if the connection needs `beforeStep` and `afterStep`. */
@@ -112,7 +107,7 @@ export class Statement implements SqlStatement {
   /** The filter for the first step, in which SQLite compiles the statement again if a bound value affects its plan, or if a write has waited for the lock. */
   #filteredSchema: number | null;
 
-  constructor(owner: Owner, info: StatementInfo) {
+  constructor(owner: StatementOwner, info: StatementInfo) {
     const { heap } = owner;
     const { pointer, kind } = info;
     this.#owner = owner;
@@ -123,7 +118,7 @@ export class Statement implements SqlStatement {
     this.info = info;
     this.text = info.text;
     this.outsideTransaction = info.outsideTransaction;
-    this.readonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
+    this.readonly = info.isReadonly;
     const explain = heap.exports.sqlite3_stmt_isexplain(pointer);
     this.explain = explain === 1 || explain === 2 ? explain : 0;
     this.#schemaResets = explain === 0 ? 0 : owner.schema.resetCount;
@@ -136,7 +131,7 @@ export class Statement implements SqlStatement {
   }
 
   get callsChanges(): boolean {
-    return this.info.callsChanges;
+    return this.info.facts.callsChanges;
   }
 
   get parameterCount(): number {

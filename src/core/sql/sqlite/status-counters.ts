@@ -1,15 +1,15 @@
 import { assert } from "../../base/mod.ts";
-import type { MemoryUse } from "./api.ts";
 import {
   ResultCode,
+  stackBytes,
   statusAllocations,
   statusCacheBytes,
   statusDeferredForeignKeys,
   statusMemoryBytes,
   statusSchemaBytes,
   statusStatementBytes,
-} from "./codes.ts";
-import { stackBytes } from "./heap.ts";
+} from "../bindings/mod.ts";
+import type { MemoryUse } from "./api.ts";
 import type { InstanceState } from "./instance-state.ts";
 
 /** The headers that SQLite and `malloc` add to each allocation. SQLite doesn't count them, and they are a quarter of a parsed schema. */

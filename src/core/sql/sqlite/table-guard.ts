@@ -28,9 +28,9 @@ import {
   statementRefusal,
   verbRefusal,
 } from "../access/mod.ts";
+import { Action, outOfMemory, ResultCode } from "../bindings/mod.ts";
 import { foldCase, quotedName } from "../words/mod.ts";
 import type { SqlError, SqlStatement } from "./api.ts";
-import { Action, outOfMemory, ResultCode } from "./codes.ts";
 import { ownerFinder } from "./inner-tables.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Budget, memorySizes, present } from "../../../../src/core/base/mod.ts";
-import { WasmMemory } from "../../../../src/core/sql/sqlite/wasm-memory.ts";
+import { WasmMemory } from "../../../../src/core/sql/bindings/wasm-memory.ts";
 import { SessionMemory } from "../../../../src/core/storage/reader/session-memory.ts";
 import { MeasuredMemory, SqlMemory, ThreadMemory } from "../../../../src/core/storage/work/mod.ts";
 import { watchCollections } from "../../../support/collected.ts";

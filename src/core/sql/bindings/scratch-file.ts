@@ -1,9 +1,8 @@
 import { Budget } from "../../base/mod.ts";
-import type { ScratchDisk, Tenant, WritablePageStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
-import type { SqlitePorts } from "./instance-state.ts";
 import type { VfsFile } from "./page-file.ts";
+import type { ScratchDisk, Tenant, WritablePageStore } from "./stores.ts";
 
 const chunkBytes = 64 * 1024;
 
@@ -11,7 +10,20 @@ const bytesMaxDefault = 1024 * 1024 * 1024;
 /** Most transactions and sorts need less. */
 const memoryBytesMaxDefault = 8 * 1024 * 1024;
 
-type ScratchLimits = Pick<SqlitePorts, "scratchBytesMax" | "scratchMemoryBytesMax" | "openScratchDisk">;
+export interface ScratchLimits {
+  /** Limit for temporary files in memory. Default: 8 MiB. */
+  readonly scratchMemoryBytesMax?: number;
+  /**
+   * Size limit for the instance's temporary files, plus 50 % headroom (see `Budget`). Beyond it, statements fail with
+   * SQLITE_FULL. Default: 1 GiB.
+   */
+  readonly scratchBytesMax?: number;
+  /**
+   * Creates a disk file for long temporary files, or returns null if the disk is full. Default: temporary files are in
+   * memory.
+   */
+  readonly openScratchDisk?: () => ScratchDisk | null;
+}
 
 /** The tenant that a file is charged to, and whether the file holds temporary tables. */
 interface Owner {

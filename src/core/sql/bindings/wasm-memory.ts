@@ -1,6 +1,6 @@
 import { garbage } from "../../base/mod.ts";
-import type { SharedMemory } from "./api.ts";
 import type { ScanCaches } from "./scan-cache.ts";
+import type { SharedMemory } from "./shared-memory.ts";
 
 /** Size up to which an instance may always grow. Its stack alone has 16 MiB, and is mostly untouched. */
 const leastBytes = 25 * 1024 * 1024;

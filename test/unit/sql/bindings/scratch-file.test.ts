@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { ScratchDisk } from "../../../../src/core/sql/sqlite/api.ts";
-import { ResultCode } from "../../../../src/core/sql/sqlite/codes.ts";
-import { type Caller, Heap } from "../../../../src/core/sql/sqlite/heap.ts";
-import { ScratchBudget, ScratchFile } from "../../../../src/core/sql/sqlite/scratch-file.ts";
-import type { WasmExports } from "../../../../src/core/sql/sqlite/wasm-exports.ts";
-import { database, refusal, rows, startSqlite } from "./sqlite-fixture.ts";
+import { ResultCode } from "../../../../src/core/sql/bindings/codes.ts";
+import { type Caller, Heap } from "../../../../src/core/sql/bindings/heap.ts";
+import type { ScratchDisk } from "../../../../src/core/sql/bindings/mod.ts";
+import { ScratchBudget, ScratchFile } from "../../../../src/core/sql/bindings/scratch-file.ts";
+import type { WasmExports } from "../../../../src/core/sql/bindings/wasm-exports.ts";
+import { database, refusal, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
 
 const heapBytes = 400_000;
 const chunkBytes = 64 * 1024;

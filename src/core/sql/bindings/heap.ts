@@ -1,6 +1,7 @@
 import { assert } from "../../base/mod.ts";
-import { SqliteCrash, StatementAborted, type StatementTape, type Tenant, type TransactionStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
+import { SqliteCrash, StatementAborted } from "./crashes.ts";
+import type { Tenant, TransactionStore } from "./stores.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
 const encoder = new TextEncoder();
@@ -25,7 +26,18 @@ export interface Caller {
   /** Null for the default database. */
   readonly tenant: Tenant | null;
   /** The tape of its running statement, if that is recorded. */
-  readonly tape: StatementTape | null;
+  readonly tape: DrawnValues | null;
+}
+
+/** A function's result. A bigint or boolean becomes an INTEGER, a number a REAL. */
+export type SqlResult = bigint | boolean | number | string | Uint8Array | null;
+
+/** The times and random values of a statement that is recorded or replayed. */
+export interface DrawnValues {
+  /** Returns the value that the first run got from `source` at this point, or else `fresh`. */
+  draw<T extends SqlResult>(source: string, fresh: T): T;
+  /** Reports that the run can't be replayed. */
+  spoil(): void;
 }
 
 /**

@@ -1,10 +1,15 @@
 import { assert, present } from "../../base/mod.ts";
+import type { Clock, Entropy } from "../../ports/mod.ts";
 import { commitPhaseTwo, OpenFlag, ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
-import type { SqlitePorts } from "./instance-state.ts";
 import type { VfsFile } from "./page-file.ts";
 import { ReaderFile } from "./page-file.ts";
-import { playBack, ScratchBudget, ScratchFile } from "./scratch-file.ts";
+import { playBack, ScratchBudget, ScratchFile, type ScratchLimits } from "./scratch-file.ts";
+
+export interface VfsPorts extends ScratchLimits {
+  readonly clock: Clock;
+  readonly entropy: Entropy;
+}
 
 /** Field counts of the C structures `sqlite3_vfs` and `sqlite3_io_methods`. Each field has 32 bits. */
 const vfsFields = 22;
@@ -31,12 +36,12 @@ const scratchFlags =
   OpenFlag.subJournal;
 
 /**
- * The instance's default VFS, so that SQLite also takes time and random bytes from `SqlitePorts`. It opens temporary
+ * The instance's default VFS, so that SQLite also takes time and random bytes from `VfsPorts`. It opens temporary
  * files, the page stores that were added, and those of an ATTACH. Any other file fails to open.
  */
 export class Vfs {
   readonly #heap: Heap;
-  readonly #ports: SqlitePorts;
+  readonly #ports: VfsPorts;
   readonly #unopened = new Map<string, VfsFile>();
   /** The open files, by their pointers. */
   readonly #files = new Map<number, VfsFile>();
@@ -45,7 +50,7 @@ export class Vfs {
   /** Pointer to a session's database file whose last write was refused, or 0. */
   #refused = 0;
 
-  constructor(heap: Heap, ports: SqlitePorts) {
+  constructor(heap: Heap, ports: VfsPorts) {
     this.#heap = heap;
     this.#ports = ports;
     this.#scratch = new ScratchBudget(ports);

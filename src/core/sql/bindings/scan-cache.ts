@@ -1,7 +1,7 @@
 import { assert } from "../../base/mod.ts";
-import type { SnapshotStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
+import type { SnapshotStore } from "./stores.ts";
 
 /** `SQLITE_CONFIG_GETPCACHE2` and `SQLITE_CONFIG_PCACHE2`, and the offsets in their `sqlite3_pcache_methods2`. */
 const Config = { get: 19, set: 18 };

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ResultCode } from "../../../../src/core/sql/sqlite/codes.ts";
-import { Heap } from "../../../../src/core/sql/sqlite/heap.ts";
-import { ReaderFile, WriterFile } from "../../../../src/core/sql/sqlite/page-file.ts";
-import type { WasmExports } from "../../../../src/core/sql/sqlite/wasm-exports.ts";
-import { MemorySnapshots, MemoryStore } from "./memory-store.ts";
+import { ResultCode } from "../../../../src/core/sql/bindings/codes.ts";
+import { Heap } from "../../../../src/core/sql/bindings/heap.ts";
+import { ReaderFile, WriterFile } from "../../../../src/core/sql/bindings/page-file.ts";
+import type { WasmExports } from "../../../../src/core/sql/bindings/wasm-exports.ts";
+import { MemorySnapshots, MemoryStore } from "../sqlite/memory-store.ts";
 
 function bareHeap(): Heap {
   const exports: Partial<WasmExports> = {};

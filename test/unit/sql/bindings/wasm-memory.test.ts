@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { pageBytes, WasmMemory } from "../../../../src/core/sql/sqlite/wasm-memory.ts";
+import { pageBytes, WasmMemory } from "../../../../src/core/sql/bindings/wasm-memory.ts";
 
 /** Grows an instance by small allocations while the process is nearly full. */
 function grownInFullProcess(keptPages: number, sessions: number[]) {

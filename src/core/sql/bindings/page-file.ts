@@ -1,8 +1,8 @@
 import { assert } from "../../base/mod.ts";
-import type { PageStore, SnapshotStore, TransactionStore, WritablePageStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { ScanCaches } from "./scan-cache.ts";
+import type { PageStore, SnapshotStore, TransactionStore, WritablePageStore } from "./stores.ts";
 
 /**
  * One open file of SQLite's VFS. Reads and writes copy to and from WASM memory and return a SQLite result code. A

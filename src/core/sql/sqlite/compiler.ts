@@ -1,0 +1,180 @@
+import { done, failed, type Outcome } from "../../base/mod.ts";
+import { outOfMemory, preparePersistent, ResultCode } from "../bindings/mod.ts";
+import { type StatementKind, statementKind } from "../words/mod.ts";
+import type { ConnectionOptions, PreparedText, SqlError } from "./api.ts";
+import type { Authorizer } from "./authorizer.ts";
+import { isAnalyze } from "./parsed-schema.ts";
+import { SqlWindow } from "./sql-window.ts";
+import { Statement, type StatementOwner } from "./statement.ts";
+import { isReusableKind, StatementFacts, traitsOf } from "./statement-facts.ts";
+
+export const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
+export const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupted" };
+const noText = new Uint8Array(0);
+
+export type Prepared = Outcome<PreparedText & { readonly statement: Statement | null }, SqlError>;
+
+/**
+ * Whether a statement is going to be cached. With `likely`, it leaves SQLite's fast lookaside memory to others, which would make a
+ * short INSERT that runs only once 20 % slower.
+ */
+export type Reuse = "never" | "unlikely" | "likely";
+
+/** The first statement in `sql` at or after the offset `from`. */
+interface Source {
+  readonly sql: Uint8Array;
+  readonly from: number;
+  readonly kind: StatementKind;
+  readonly reuse: Reuse;
+}
+
+/** SQLite's result for a source. Unless it has failed, pass it to `adopt` or `discard` before anything else is compiled. */
+export interface Compilation {
+  readonly source: Source;
+  readonly error: SqlError | null;
+  /** The `sqlite3_stmt`. It is 0 after an error, and if only spaces and comments were left. */
+  readonly pointer: number;
+  /** Where the text is in WASM memory, and how many bytes of it SQLite has consumed. */
+  readonly place: number;
+  readonly length: number;
+  readonly facts: StatementFacts;
+}
+
+export interface CompilerOwner extends StatementOwner {
+  readonly authorizer: Authorizer;
+}
+
+const uncompiled = (source: Source, error: SqlError): Compilation => ({
+  source,
+  error,
+  pointer: 0,
+  place: 0,
+  length: 0,
+  facts: new StatementFacts(),
+});
+
+/** Turns SQL into the statements of one connection, and owns them until they are finalized. It neither caches nor rewrites. */
+export class Compiler {
+  readonly window: SqlWindow;
+  readonly #owner: CompilerOwner;
+  readonly #options: ConnectionOptions;
+  /** Pointers to all statements that are not yet finalized. A Set would leave 30 bytes of old-generation garbage per statement. */
+  readonly #statements: number[] = [];
+
+  constructor(owner: CompilerOwner, options: ConnectionOptions) {
+    this.window = new SqlWindow(owner.heap);
+    this.#owner = owner;
+    this.#options = options;
+  }
+
+  compile(sql: Uint8Array, from: number, reuse: Reuse): Compilation {
+    const kind = statementKind(sql, from);
+    const source: Source = { sql, from, kind, reuse: isReusableKind(kind) ? reuse : "never" };
+    if (this.#owner.isAborted) return uncompiled(source, interrupted);
+    const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this.#owner) : null;
+    if (typeof refusal === "string") return uncompiled(source, { code: ResultCode.error, message: refusal });
+    let previous: Compilation | null = null;
+    for (let place = this.window.place(sql, from); place !== 0; place = this.window.grow(sql, from)) {
+      const attempt = this.#compileAt(place, source);
+      if (!this.#mayBeCutOff(attempt, previous)) return attempt;
+      this.discard(attempt);
+      previous = attempt;
+    }
+    return uncompiled(source, noMemory);
+  }
+
+  #compileAt(place: number, source: Source): Compilation {
+    const { heap, shared, authorizer } = this.#owner;
+    const facts = new StatementFacts();
+    const code = authorizer.collect(facts, () => this.#callSqlite(place, source));
+    if (this.#owner.isAborted) return uncompiled(source, interrupted);
+    const pointer = heap.word(shared.outPointer);
+    const length = heap.word(shared.outPointer + 4) - place;
+    return {
+      source,
+      error: code === ResultCode.ok ? null : this.#failure(code, source),
+      pointer,
+      place,
+      length,
+      facts,
+    };
+  }
+
+  #callSqlite(place: number, { reuse }: Source): number {
+    const { heap, database } = this.#owner;
+    const { outPointer } = this.#owner.shared;
+    const flags = reuse === "likely" ? preparePersistent : 0;
+    return heap.enter(this.#owner, () =>
+      heap.exports.sqlite3_prepare_v3(database, place, -1, flags, outPointer, outPointer + 4),
+    );
+  }
+
+  #failure(code: number, { from }: Source): SqlError {
+    const offset = this.#owner.heap.exports.sqlite3_error_offset(this.#owner.database);
+    const error = this.#owner.failure(code);
+    return offset < 0 ? error : { ...error, offset: from + offset };
+  }
+
+  /** An error may only be due to the end of the window. If a larger window gives the same error, it is real. */
+  #mayBeCutOff({ source, error, length }: Compilation, previous: Compilation | null): boolean {
+    if (this.#owner.isAborted || this.window.end === source.sql.length) return false;
+    if (error === null) return source.from + length >= this.window.end;
+    return previous?.length !== length || previous.error?.message !== error.message;
+  }
+
+  /** Compiles the same text again. Returns the result in place of `compiled`, or null if that fails. */
+  recompile(compiled: Compilation): Compilation | null {
+    const { heap, shared } = this.#owner;
+    const code = this.#callSqlite(compiled.place, compiled.source);
+    if (code !== ResultCode.ok || this.#owner.isAborted) return null;
+    const pointer = heap.word(shared.outPointer);
+    this.discard(compiled);
+    return { ...compiled, pointer };
+  }
+
+  discard({ pointer }: Compilation): void {
+    this.#owner.heap.exports.sqlite3_finalize(pointer);
+  }
+
+  /** Makes the statement of a compilation, or passes on its error. */
+  adopt({ source, error, pointer, length, facts }: Compilation, filteredSchema: number | null = null): Prepared {
+    const { sql, from, kind, reuse } = source;
+    if (error !== null) return failed(error);
+    if (pointer === 0) return done({ statement: null, tail: sql.length });
+    const { heap, authorizer, schema } = this.#owner;
+    this.window.advance(from, from + length);
+    this.#statements.push(pointer);
+    const isReadonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
+    const { outsideTransaction, changesSchema, isReusable } = traitsOf(kind, isReadonly, facts);
+    const statement = new Statement(this.#owner, {
+      pointer,
+      kind,
+      text: isReusable && reuse !== "never" ? sql.slice(from) : noText,
+      length,
+      facts,
+      isReadonly,
+      outsideTransaction,
+      changesSchema,
+      mayAnalyze: authorizer.author === "client" && (kind === "pragma" || (changesSchema && isAnalyze(sql, from))),
+      schemaGeneration: schema.generation,
+      filteredSchema,
+    });
+    return done({ statement, tail: from + length });
+  }
+
+  finalize({ pointer }: Statement): void {
+    const place = this.#statements.lastIndexOf(pointer);
+    // The statements of an aborted connection are not safe to touch.
+    if (place < 0 || this.#owner.isAborted) return;
+    const last = this.#statements.pop();
+    if (last !== undefined && last !== pointer) this.#statements[place] = last;
+    this.#owner.heap.exports.sqlite3_finalize(pointer);
+    this.#owner.heap.rethrow();
+  }
+
+  close(): void {
+    // `sqlite3_next_stmt` would also return statements that belong to virtual tables, which finalize them themselves.
+    for (const pointer of this.#statements.splice(0)) this.#owner.heap.exports.sqlite3_finalize(pointer);
+    this.window.free();
+  }
+}
