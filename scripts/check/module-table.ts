@@ -66,7 +66,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "tabular/writing": { modules: ["sql/words"] },
   "tabular/excel": { modules: [], packages: ["fflate", "saxen"] },
-  "tabular/reading": { modules: ["tabular/writing", "tabular/excel"] },
+  "tabular/reading": { modules: ["base", "tabular/writing", "tabular/excel"] },
   "consensus/metadata": { modules: ["base"] },
   "consensus/raft": { modules: ["base", "consensus/metadata"] },
   "consensus/node": { modules: ["base", "consensus/raft"] },
@@ -346,7 +346,16 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["auth", "service"],
   },
   "api/files": {
-    modules: ["base", "ports", "sql/results", "tabular/writing", "tabular/reading", "api/http", "service"],
+    modules: [
+      "base",
+      "base/streams",
+      "ports",
+      "sql/results",
+      "tabular/writing",
+      "tabular/reading",
+      "api/http",
+      "service",
+    ],
   },
   "api/console": { modules: [] },
   "api/openapi": { modules: ["base", "auth", "sql/request", "sql/statistics"] },
@@ -439,7 +448,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "server/tls": { modules: ["base"], types: ["ports", "auth"], packages: ["@noble/curves"] },
-  "server/guard": { modules: ["base", "base/protocol", "ports"] },
+  "server/guard": { modules: ["base", "base/streams", "base/protocol", "ports"] },
   "server/serving": {
     modules: [
       "sql/statistics",
@@ -516,12 +525,22 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["sql/extensions", "sql/executor"],
   },
   "client/adapters": {
-    modules: ["sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],
+    modules: ["base", "sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],
     types: ["sql/extensions"],
     packages: ["drizzle-orm", "kysely"],
   },
   "client/http": {
-    modules: ["base", "base/protocol", "ports", "sql/words", "sql/results", "sql/request", "client", "client/protocol"],
+    modules: [
+      "base",
+      "base/streams",
+      "base/protocol",
+      "ports",
+      "sql/words",
+      "sql/results",
+      "sql/request",
+      "client",
+      "client/protocol",
+    ],
   },
   library: {
     modules: [

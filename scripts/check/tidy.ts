@@ -32,6 +32,12 @@ const rules: readonly Rule[] = [
     within: "code",
     message: "Math.random is banned in core, use the Entropy port",
   },
+  {
+    pattern: /\binstanceof (?:Uint8Array|ArrayBuffer|Date|Error|Promise)\b/g,
+    where: /^src\/(?:runtime|core\/(?!cli\/|base\/realms\.ts))/,
+    within: "code",
+    message: "instanceof fails across realms, as under Jest: use isBytes, isArrayBuffer, isDate, isError or isPromise",
+  },
   { pattern: /\bconsole\./g, where: core, within: "code", message: "console is banned in core, use the Logger port" },
   {
     pattern: /\b(?:set|clear)(?:Timeout|Interval|Immediate)\b/g,

@@ -1,4 +1,5 @@
 /** Errors: assertions, results that can fail, and the messages of thrown values. */
+import { isError } from "./realms.ts";
 
 /** A broken invariant. Never catch it to carry on, because the process must stop rather than work with wrong data. */
 export class AssertionError extends Error {
@@ -40,13 +41,6 @@ type Damage = { readonly ok: false; readonly error: string; readonly isDamage: t
 export type Verified<T> = Outcome<T> | Damage;
 
 export const damaged = (error: string): Damage => ({ ok: false, error, isDamage: true });
-
-/**
- * Returns whether a value is an error. `instanceof` misses errors from Node's built-in modules when the application runs in a `vm` context,
- * as it does under Jest.
- */
-export const isError = (value: unknown): value is Error =>
-  value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
 
 /** Returns an error's message, or the text of another value. */
 export const messageOf = (error: unknown): string => (isError(error) ? error.message : String(error));

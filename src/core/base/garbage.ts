@@ -2,11 +2,12 @@
  * Frees memory sooner than the runtime would. Garbage collectors go by the JavaScript heap, where a buffer or a SQLite instance looks like
  * a small object, and they rarely run in an idle thread.
  */
+import { isArrayBuffer } from "./realms.ts";
 
 /** Frees a buffer that is no longer used. Prefer this, because it needs no garbage collection. */
 export function freeBytes({ buffer, length }: Uint8Array): void {
   // A larger buffer also holds other bytes. An empty one may be a constant that all requests share.
-  if (length > 0 && buffer instanceof ArrayBuffer && length === buffer.byteLength) buffer.transfer(0);
+  if (length > 0 && isArrayBuffer(buffer) && length === buffer.byteLength) buffer.transfer(0);
 }
 
 /** Like `freeBytes`, for hot paths, where collecting a short buffer costs less than freeing it. */

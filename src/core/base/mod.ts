@@ -31,7 +31,6 @@ export {
   damaged,
   done,
   failed,
-  isError,
   messageOf,
   type Outcome,
   plainMessage,
@@ -53,6 +52,7 @@ export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } f
 export { Prng } from "./prng.ts";
 export * as protocolTexts from "./protocol/mod.ts";
 export { waitingPrefix } from "./protocol/mod.ts";
+export { isArrayBuffer, isBytes, isDate, isError, isPromise } from "./realms.ts";
 export { resultLimitMax } from "./result-limit.ts";
 export { slowestLinkBytesPerMs } from "./slowest-link.ts";
 export {

@@ -1,4 +1,4 @@
-import { databaseNameError, isJsonObject, type JsonObject } from "../base/mod.ts";
+import { databaseNameError, isError, isJsonObject, type JsonObject } from "../base/mod.ts";
 import {
   type ClientCommand,
   databaseCommandError,
@@ -122,7 +122,7 @@ export class DatabaseList implements Databases {
     try {
       return (await this.#root.query(listQuery(range))).map((row) => listedDatabase(Object.values(row)));
     } catch (error) {
-      if (error instanceof Error && isListMissing(error.message)) return [];
+      if (isError(error) && isListMissing(error.message)) return [];
       throw error;
     }
   }

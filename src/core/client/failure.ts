@@ -1,4 +1,4 @@
-import { plainMessage, protocolTexts } from "../base/mod.ts";
+import { isError, plainMessage, protocolTexts } from "../base/mod.ts";
 import type { DatabaseError } from "./database.ts";
 import { isUndecided } from "./protocol/mod.ts";
 
@@ -38,7 +38,7 @@ export function refusalCode(status: number, message: string): string {
 }
 
 export const hasCode = (error: unknown, code: string): boolean =>
-  error instanceof Error && "code" in error && error.code === code;
+  isError(error) && "code" in error && error.code === code;
 
 export const staleFailure = (): DatabaseError =>
   failure("STALE_READ", "stale read: the node has not heard from a leader within freshness");
@@ -50,7 +50,7 @@ export const closedFailure = (): DatabaseError => failure("CLOSED", "the databas
  * For an uncaught error, runtimes print the source line at the top of the stack, which in our bundle is minified.
  */
 export function fromCall(method: (...parameters: never[]) => unknown, error: unknown): unknown {
-  if (!(error instanceof Error && own.has(error))) return error;
+  if (!(isError(error) && own.has(error))) return error;
   const { stack } = error;
   // Some browsers lack this function.
   Error.captureStackTrace?.(error, method);

@@ -1,3 +1,4 @@
+import { isBytes } from "../base/mod.ts";
 import { checkedKey } from "./call-arguments.ts";
 import type { ImportData, ImportOptions, ImportResult } from "./database.ts";
 import { failure, refusalCode } from "./failure.ts";
@@ -18,7 +19,7 @@ export function importPath(table: string, data: ImportData, { signal: _, key, ..
   if (typeof table !== "string") throw failure("ARGS_INVALID", "the first argument must be the name of a table");
   // Reject a string that looks like a file path, which would be imported as a column name.
   const isText = typeof data === "string" && /[\r\n]|^\{|^\[\s*\{/.test(data);
-  if (!(isText || data instanceof Uint8Array || data instanceof Blob || data instanceof ReadableStream))
+  if (!(isText || isBytes(data) || data instanceof Blob || data instanceof ReadableStream))
     throw failure("ARGS_INVALID", "the data must be the content of a file, such as await readFile(path)");
   const query = new URLSearchParams({ table });
   for (const [name, value] of Object.entries(choices))
@@ -26,6 +27,10 @@ export function importPath(table: string, data: ImportData, { signal: _, key, ..
   checkedKey(key);
   return `/db/import?${query}${key === undefined ? "" : `&${keyParameter([key])}`}`;
 }
+
+/** Reads jsdom's `Blob` into memory, because it has no `stream`, without which `fetch` can't send it. */
+export const sendable = async <Data extends ImportData>(data: Data): Promise<Data | Uint8Array<ArrayBuffer>> =>
+  data instanceof Blob && data.stream === undefined ? new Uint8Array(await data.arrayBuffer()) : data;
 
 /** Returns the result in a response from `/db/import`, or throws its error. */
 export function importResult(response: ImportResponse): ImportResult {

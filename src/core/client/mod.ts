@@ -14,6 +14,7 @@ export {
   staleFailure,
   statementFailure,
 } from "./failure.ts";
+export { sendable } from "./file-import.ts";
 export { HeldLeases } from "./held-leases.ts";
 export { pragmasParameter } from "./kept-pragmas.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";

@@ -1,3 +1,4 @@
+import { isBytes } from "../base/mod.ts";
 import type { SqlInput } from "../sql/extensions/mod.ts";
 import type { Sql, SqlTemplate } from "./database.ts";
 import { encodeValue, invalidArgument } from "./values.ts";
@@ -19,7 +20,7 @@ function compose<T extends object>(texts: readonly string[], parts: readonly Par
   const values: SqlInput[] = [];
   const bind = (value: SqlInput): string => {
     // Reject objects here, because they would later be taken for named parameters.
-    if (typeof value === "object" && !(value instanceof Uint8Array)) encodeValue(value, values.length);
+    if (typeof value === "object" && !isBytes(value)) encodeValue(value, values.length);
     values.push(value);
     return "?";
   };

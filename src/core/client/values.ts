@@ -1,3 +1,4 @@
+import { isArrayBuffer, isBytes, isDate } from "../base/mod.ts";
 import type { SqlInput, SqlValue } from "../sql/extensions/mod.ts";
 import { base64Of, bytesOfBase64 } from "../sql/results/mod.ts";
 import type { Execution, Row, SqlParameters } from "./database.ts";
@@ -103,12 +104,10 @@ export function encodeStatement(sql: string, parameters: SqlParameters, wantsRow
 
 /** Returns whether the first value holds named parameters, as opposed to a BLOB or an object passed by mistake. */
 export const hasNames = (first: SqlParameters[0]): first is Readonly<Record<string, SqlInput>> =>
-  typeof first === "object" &&
-  first !== null &&
-  !(ArrayBuffer.isView(first) || first instanceof ArrayBuffer || first instanceof Date);
+  typeof first === "object" && first !== null && !(ArrayBuffer.isView(first) || isArrayBuffer(first) || isDate(first));
 
 /** Copies a BLOB so that the application can't change it. `slice` wouldn't copy a Node `Buffer`. */
-const ownValue = (value: SqlInput): SqlInput => (value instanceof Uint8Array ? new Uint8Array(value) : value);
+const ownValue = (value: SqlInput): SqlInput => (isBytes(value) ? new Uint8Array(value) : value);
 
 /** Copies the parameters for later use, because the application may mutate its BLOBs or named parameters at any time. */
 export function ownParameters(parameters: SqlParameters): SqlParameters {
@@ -122,7 +121,7 @@ export function ownParameters(parameters: SqlParameters): SqlParameters {
 /** `position` is the value's zero-based index or its name, for error messages. */
 export function encodeValue(value: SqlInput, position: number | string): HranaValue {
   if (value === null) return { type: "null" };
-  if (value instanceof Uint8Array) return { type: "blob", base64: base64Of(value) };
+  if (isBytes(value)) return { type: "blob", base64: base64Of(value) };
   switch (typeof value) {
     case "string":
       return { type: "text", value };

@@ -1,3 +1,4 @@
+import { isBytes } from "../base/mod.ts";
 import { type Execution, executionWith, failure, hasNames, ownParameters, type SqlParameters } from "../client/mod.ts";
 import type { DirectEffect, DirectWrite } from "../service/mod.ts";
 import type { SqlInput } from "../sql/extensions/mod.ts";
@@ -22,7 +23,7 @@ export function directBytes(sql: string, parameters: SqlParameters): number | nu
   if (isNamed && parameters.length > 1) return null;
   let bytes = sql.length;
   for (const value of isNamed ? Object.values(first) : (parameters as readonly SqlInput[])) {
-    bytes += typeof value === "string" || value instanceof Uint8Array ? value.length : 8;
+    bytes += typeof value === "string" || isBytes(value) ? value.length : 8;
     if (bytes > bytesMax || !isPlain(value)) return null;
   }
   return bytes;
@@ -38,7 +39,7 @@ function isPlain(value: SqlInput): boolean {
     case "bigint":
       return BigInt.asIntN(64, value) === value;
     default:
-      return value === null || value instanceof Uint8Array;
+      return value === null || isBytes(value);
   }
 }
 

@@ -1,5 +1,5 @@
 import { type LeaseId, logIndex, logWord, protocolTexts, withoutSecrets } from "../base/mod.ts";
-import { interleave } from "../base/streams/mod.ts";
+import { interleave, streamOf } from "../base/streams/mod.ts";
 import {
   type Consistency,
   type CopyStatus,
@@ -19,6 +19,7 @@ import {
   refusalCode,
   type SendOptions,
   type SqlParameters,
+  sendable,
   staleFailure,
   statementFailure,
   type TokenRequest,
@@ -228,7 +229,7 @@ export class NodeTransport implements Transport {
 
   async stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>> {
     const reply = await this.#reply(() => callOf(request, this.#requestOptions, key), signal);
-    return reply.type === "stream" ? reply.body : new Blob([await textOf(reply)]).stream();
+    return reply.type === "stream" ? reply.body : streamOf(await textOf(reply));
   }
 
   /** Runs a write, if possible without JSON. */
@@ -329,7 +330,7 @@ export class NodeTransport implements Transport {
   }
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
-    const options = { method: "POST", body: data, signal, duplex: "half" } as RequestInit;
+    const options = { method: "POST", body: await sendable(data), signal, duplex: "half" } as RequestInit;
     const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
     const { status, body } = await this.#whenServing(signal, async () =>
       (await this.#node.current.httpApp()).importAs(this.#callerUntil(signal), own),

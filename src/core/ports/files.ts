@@ -1,4 +1,4 @@
-import { ConfigurationError, joinBytes, parentOf } from "../base/mod.ts";
+import { ConfigurationError, isError, joinBytes, parentOf } from "../base/mod.ts";
 
 /**
  * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync`, the state on disk of everything
@@ -90,7 +90,7 @@ export function failureText(error: unknown): string {
     return error.message.startsWith(`${error.code}: `) ? error.message : `${error.code}: ${error.message}`;
   }
   if (error instanceof ConfigurationError) return error.message;
-  if (error instanceof Error) return error.stack ?? error.message;
+  if (isError(error)) return error.stack ?? error.message;
   return String(error);
 }
 

@@ -1,4 +1,4 @@
-import { freeBytes, messageOf } from "../base/mod.ts";
+import { freeBytes, isBytes, messageOf } from "../base/mod.ts";
 import { AsyncFiles, type FileCall, fileCalls } from "./async-files.ts";
 import type { Timers } from "./clock.ts";
 import { FileError, type Files } from "./files.ts";
@@ -22,7 +22,7 @@ export function startFilesWorker(files: Files, post: (answer: FileReply) => void
     } catch (error) {
       post({ type: "refused", code: error instanceof FileError ? error.code : null, message: messageOf(error) });
     }
-    for (const copy of call.args) if (copy instanceof Uint8Array) freeBytes(copy);
+    for (const copy of call.args) if (isBytes(copy)) freeBytes(copy);
   };
 }
 

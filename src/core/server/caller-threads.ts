@@ -37,6 +37,8 @@ class CallerThread implements WorkerHandle {
   /** Null until the worker has started. */
   #receive: ((message: unknown) => void) | null = null;
   #hasEnded = false;
+  /** The exit waits for this, because a starting worker imports modules, and Jest fails a run that does so after its tests. */
+  #starting: Promise<void> = Promise.resolve();
   /** A worker has at most one timer, for its statement statistics. */
   #cancelTimer: (() => void) | null = null;
 
@@ -63,7 +65,9 @@ class CallerThread implements WorkerHandle {
       return this.#cancelTimer;
     };
     const threadPorts = { files: this.#files, clock, entropy, timers: { after } };
-    this.#later(() => runWorker(scope, threadPorts, (error) => this.#end(failureText(error))));
+    this.#later(() => {
+      if (!this.#hasEnded) this.#starting = runWorker(scope, threadPorts, (error) => this.#end(failureText(error)));
+    });
   }
 
   post(message: unknown, transfer: readonly ArrayBuffer[] = []): void {
@@ -86,6 +90,6 @@ class CallerThread implements WorkerHandle {
     this.#hasEnded = true;
     this.#cancelTimer?.();
     this.#files.release();
-    queueMicrotask(() => this.#events.exit(error));
+    void this.#starting.then(() => this.#events.exit(error));
   }
 }

@@ -1,4 +1,4 @@
-import { garbage, protocolTexts } from "../base/mod.ts";
+import { garbage, isPromise, protocolTexts } from "../base/mod.ts";
 import {
   type AcceptGuest,
   type Clock,
@@ -269,7 +269,7 @@ export class MemoryGuard {
   }
 
   #count<T>(answer: T | Promise<T>): T | Promise<T> {
-    if (answer instanceof Promise) {
+    if (isPromise(answer)) {
       this.#requests++;
       this.#checkSoon();
       answer.then(this.#answered, this.#answered);

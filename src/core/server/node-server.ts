@@ -8,6 +8,7 @@ import {
   done,
   failed,
   type Hasher,
+  isError,
   messageOf,
   type Outcome,
   present,
@@ -773,4 +774,4 @@ export class NodeServer {
   }
 }
 
-const stackOf = (error: unknown): string => (error instanceof Error ? (error.stack ?? error.message) : String(error));
+const stackOf = (error: unknown): string => (isError(error) ? (error.stack ?? error.message) : String(error));

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { connect, type ServerOpts } from "node:net";
+import { isError } from "../../core/base/mod.ts";
 import type { Tcp, TcpServer, TcpSocket } from "../shared/mod.ts";
 
 type Native = Bun.Socket<BunSocket>;
@@ -176,7 +177,7 @@ class BunServer extends EventEmitter implements TcpServer {
       this.#listener = Bun.listen<BunSocket>({ ...options, socket: { ...handlers, open } });
     } catch (error) {
       // Bun's error has no code if the machine doesn't support the address family.
-      const isCoded = !(error instanceof Error) || "code" in error;
+      const isCoded = !isError(error) || "code" in error;
       this.emit("error", isCoded ? error : Object.assign(error, { code: "EAFNOSUPPORT" }));
       return;
     }

@@ -1,6 +1,7 @@
 import { edenGC } from "bun:jsc";
 import { closeSync } from "node:fs";
 import process from "node:process";
+import { isError } from "../../core/base/mod.ts";
 import type { WorkerMain } from "../../core/ports/mod.ts";
 import { type Collector, Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 import { openDescriptors } from "./files.ts";
@@ -59,7 +60,7 @@ export function threadsOf(source: URL | string): StartThread {
 export function runInScope(worker: WorkerMain): void {
   // Bun adds the source line to an error, and in the compiled executable that line is the whole bundle.
   const end = (error: unknown): never => {
-    throw (error instanceof Error && error.stack) || String(error);
+    throw (isError(error) && error.stack) || String(error);
   };
   endStartupLater();
   process.on("uncaughtException", end);

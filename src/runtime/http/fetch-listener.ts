@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Readable, Writable } from "node:stream";
+import { isError } from "../../core/base/mod.ts";
 import { gather } from "../../core/base/streams/mod.ts";
 import { answerRequest, type ConnectionInfo, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "../../core/server/guard/mod.ts";
@@ -110,7 +111,7 @@ function bodyOf(incoming: Readable, outgoing: Writable): ReadableStream<Uint8Arr
 }
 
 const errorHandler = (error: unknown): Response =>
-  error instanceof Error && error.name === "RequestError"
+  isError(error) && error.name === "RequestError"
     ? new Response(`malformed HTTP request: ${error.message}\n`, { status: 400, headers: {} })
     : new Response(null, { status: 500, headers: {} });
 

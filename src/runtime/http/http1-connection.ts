@@ -1,6 +1,8 @@
 import { Buffer } from "node:buffer";
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
+import { isPromise } from "../../core/base/mod.ts";
+import { streamOf } from "../../core/base/streams/mod.ts";
 import type { HttpApp, HttpRequest, HttpResponse } from "../../core/ports/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "../../core/server/guard/mod.ts";
 import { type SocketQuirks, setPaused, type TcpSocket, timers } from "../shared/mod.ts";
@@ -158,7 +160,7 @@ export class Http1Connection implements GuardedResponse {
     } catch {
       // The response remains a 500.
     }
-    if (response instanceof Promise) response.then(this.#send, this.#fail);
+    if (isPromise(response)) response.then(this.#send, this.#fail);
     else if (response !== null) this.#send(response);
     else {
       guard.ended(this.socket);
@@ -304,7 +306,7 @@ class WholeRequest implements HttpRequest {
   }
 
   get body(): HttpRequest["body"] {
-    return new Blob([this.wholeBody]).stream();
+    return streamOf(this.wholeBody);
   }
 
   async arrayBuffer(): Promise<ArrayBuffer> {

@@ -1,5 +1,5 @@
 import process from "node:process";
-import { planMemory } from "../../core/base/mod.ts";
+import { isError, planMemory } from "../../core/base/mod.ts";
 import type { WorkerMain } from "../../core/ports/mod.ts";
 import { Inbox, memoryLimitBytes, type StartThread } from "../shared/mod.ts";
 
@@ -48,9 +48,7 @@ export function threadsOf(source: URL | string): StartThread {
     });
     let mayHang = false;
     worker.on("message", isWatched ? (message) => isWatchReport(message) || events.message(message) : events.message);
-    worker.on("error", (error) =>
-      events.error(error instanceof Error ? (error.stack ?? error.message) : String(error)),
-    );
+    worker.on("error", (error) => events.error(isError(error) ? (error.stack ?? error.message) : String(error)));
     worker.on("exit", () => {
       hung.delete(worker);
       mayHang = false;

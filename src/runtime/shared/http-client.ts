@@ -1,6 +1,7 @@
 import http from "node:http";
 import https from "node:https";
 import process from "node:process";
+import { isBytes } from "../../core/base/mod.ts";
 import {
   type ClientTls,
   type HttpClient,
@@ -104,7 +105,7 @@ function withLength(
   body: HttpClientRequest["body"],
 ): HttpClientRequest["headers"] {
   if (body === null || Object.keys(headers).some((name) => name.toLowerCase() === "content-length")) return headers;
-  return { ...headers, "Content-Length": String(body instanceof Uint8Array ? body.length : body.sizeBytes) };
+  return { ...headers, "Content-Length": String(isBytes(body) ? body.length : body.sizeBytes) };
 }
 
 interface Target {

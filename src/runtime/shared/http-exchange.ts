@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { messageOf } from "../../core/base/mod.ts";
+import { isBytes, isError, messageOf } from "../../core/base/mod.ts";
 import { HttpClientError, type HttpClientRequest, type HttpClientResponse } from "../../core/ports/mod.ts";
 import { timers } from "./clock.ts";
 
@@ -51,12 +51,12 @@ export class HttpExchange {
   /** Sends the request. A failure rejects `response`, or fails the response's body. */
   async send({ body, headers, sent }: HttpClientRequest): Promise<void> {
     try {
-      const source: BodyReader | null = body === null || body instanceof Uint8Array ? null : body.stream.getReader();
+      const source: BodyReader | null = body === null || isBytes(body) ? null : body.stream.getReader();
       this.#source = source;
       const isExpecting = Object.keys(headers).some((name) => name.toLowerCase() === "expect");
       if (isExpecting && body !== null && !(await this.#isWanted())) await source?.cancel();
       else if (body === null) this.#outgoing.end();
-      else if (body instanceof Uint8Array) await this.#sendBytes(body, sent);
+      else if (isBytes(body)) await this.#sendBytes(body, sent);
       else if (source !== null) await this.#sendStream(source, body.sizeBytes, sent);
     } catch (error) {
       this.#fail(new HttpClientError("request-body", messageOf(error), { cause: error }));
@@ -149,7 +149,7 @@ export class HttpExchange {
 }
 
 export function abortError({ reason }: AbortSignal): HttpClientError {
-  const isTimeout = reason instanceof Error && reason.name === "TimeoutError";
+  const isTimeout = isError(reason) && reason.name === "TimeoutError";
   return new HttpClientError(isTimeout ? "timeout" : "aborted", isTimeout ? "i/o timeout" : "aborted", {
     cause: reason,
   });

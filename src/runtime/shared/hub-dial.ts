@@ -3,6 +3,7 @@ import https from "node:https";
 import process from "node:process";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "web-socket-library";
+import { isError } from "../../core/base/mod.ts";
 import { guestSubprotocol, type HubDialOptions } from "../../core/ports/mod.ts";
 import { timers } from "./clock.ts";
 import { defaultTls, httpClientError } from "./http-client.ts";
@@ -92,7 +93,8 @@ class HubAgent extends https.Agent {
 type DialError = Error & Partial<Record<"syscall" | "hostname" | "address", string>> & { readonly port?: number };
 
 function errorReason(host: string, port: number, error: DialError): string {
-  if (error instanceof AggregateError) return errorReason(host, port, error.errors[0]);
+  if (isError(error) && "errors" in error && Array.isArray(error.errors))
+    return errorReason(host, port, error.errors[0]);
   if (error.syscall === "getaddrinfo") return `dial tcp: ${lookupMessage(error.hostname ?? host, error)}`;
   if (error.syscall === "connect") return dialMessage(addressText(error.address ?? host, error.port ?? port), error);
   if (/subprotocol|header$/.test(error.message)) return `${addressText(host, port)} is not a hub: ${plainText(error)}`;

@@ -88,7 +88,7 @@ export const shippingMutants: readonly Mutant[] = [
     name: "presence-needs-overwriting",
     about: "nothing is shipped after a restart on a bucket that forbids overwriting",
     file: "src/core/backup/log/replica.ts",
-    from: 'if (error instanceof Error && error.name === "StoreRefusal") return false;',
+    from: 'if (isError(error) && error.name === "StoreRefusal") return false;',
     to: "",
     where: { ...alone, uses: ["shipping", "write-once store"] },
     seedsMax: 20,

@@ -1,3 +1,5 @@
+import { messageOf } from "../../base/mod.ts";
+import { streamOf } from "../../base/streams/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
 import { csvLine, jsonObjects, type Row } from "../../tabular/writing/mod.ts";
@@ -81,7 +83,7 @@ export async function exportRows(
   const response = await run(exactly(context));
   if (response.status !== 200) return response;
   const { body } = response;
-  const json = (body instanceof ReadableStream ? body : new Blob([body ?? ""]).stream()).getReader();
+  const json = streamOf(body).getReader();
   const pieces = piecesOf(json, csv, isLossless);
   const type = csv !== null ? "text/csv; charset=utf-8" : contentTypes.ndjson;
   const headers = { ...response.headers, "Content-Type": type, "X-Content-Type-Options": "nosniff" };
@@ -94,10 +96,7 @@ export async function exportRows(
       first += piece.value;
     } while (!(body instanceof ReadableStream));
   } catch (error) {
-    return textError(
-      error instanceof QueryError && response.hasFailed !== true ? 400 : 500,
-      error instanceof Error ? error.message : String(error),
-    );
+    return textError(error instanceof QueryError && response.hasFailed !== true ? 400 : 500, messageOf(error));
   }
   const rest = new ReadableStream<Uint8Array>(
     {

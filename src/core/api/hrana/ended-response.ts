@@ -7,7 +7,7 @@
  * The open brackets are derived from the first request, which is the one that has rows in `quolite/client`, so no rows have to be
  * scanned. If the response has stopped elsewhere, the JSON may be invalid, which is a failure too.
  */
-import { protocolTexts } from "../../base/mod.ts";
+import { isError, protocolTexts } from "../../base/mod.ts";
 import { plainFailure } from "../../sql/results/mod.ts";
 
 const failure = plainFailure(protocolTexts.ended);
@@ -39,7 +39,7 @@ export function reportingEnd(body: ReadableStream<Uint8Array>, format: keyof typ
       isAfterRow = value.at(-1) === rowEnd;
       controller.enqueue(value);
     } catch (error) {
-      if (isBatch === null || !(error instanceof Error && error.message.endsWith(protocolTexts.ended))) throw error;
+      if (isBatch === null || !(isError(error) && error.message.endsWith(protocolTexts.ended))) throw error;
       const brackets = isBatch && isAfterRow ? "]}]}" : "]}";
       controller.enqueue(new TextEncoder().encode(`,"${failure.message}"${brackets}${tail}`));
       controller.close();

@@ -1,4 +1,4 @@
-import { assert, isJsonObject } from "../../base/mod.ts";
+import { assert, isBytes, isJsonObject } from "../../base/mod.ts";
 import { closeList, closeObject, JsonScanner, textOf, utf8Of } from "../../sql/request/mod.ts";
 import { bytesOfBase64, ProtobufOutput } from "../../sql/results/mod.ts";
 import { type Field, type Message, tagOf } from "./protobuf-schema.ts";
@@ -121,7 +121,7 @@ function writeField(output: ProtobufOutput, field: Field, json: unknown): void {
 
 function writeValue(output: ProtobufOutput, field: Field, value: unknown): void {
   const { kind } = field;
-  if (typeof kind !== "string" && (typeof value === "string" || value instanceof Uint8Array)) {
+  if (typeof kind !== "string" && (typeof value === "string" || isBytes(value))) {
     output.raw(typeof value === "string" ? bytesOfBase64(value) : value);
     return;
   }

@@ -1,4 +1,4 @@
-import { freeBytes, joinBytes, type Reservation } from "../../base/mod.ts";
+import { freeBytes, isBytes, joinBytes, type Reservation } from "../../base/mod.ts";
 import { hasOpenTransaction, summaryOf } from "../../sql/request/mod.ts";
 import type { Failure } from "../../sql/results/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
@@ -23,7 +23,7 @@ export async function bufferResponse(
   memory: Reservation,
   bytesMax: number,
 ): Promise<Uint8Array | null> {
-  if (body instanceof Uint8Array) return body;
+  if (isBytes(body)) return body;
   if (!(body instanceof ReadableStream)) return new TextEncoder().encode(body ?? "");
   const reader = body.getReader();
   const chunks: Uint8Array[] = [];
@@ -52,7 +52,7 @@ export class ResponseText {
 
   constructor(body: ApiResponse["body"]) {
     if (body instanceof ReadableStream) this.#reader = body.getReader();
-    else if (body instanceof Uint8Array) this.#text = this.#decoder.decode(body);
+    else if (isBytes(body)) this.#text = this.#decoder.decode(body);
     else this.#text = body ?? "";
   }
 

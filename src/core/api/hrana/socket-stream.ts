@@ -1,4 +1,4 @@
-import { done, failed, joinBytes, type Outcome, type Reservation } from "../../base/mod.ts";
+import { done, failed, isBytes, joinBytes, type Outcome, type Reservation } from "../../base/mod.ts";
 import {
   decodeBaton,
   encodeBaton,
@@ -137,7 +137,7 @@ export class SocketStream {
 
   async #execute(request: Uint8Array, memory: Reservation): Promise<SocketResponse> {
     const { status, body } = await this.#run("pipeline", this.#pipelineOf(request));
-    const json = body instanceof Uint8Array ? body : await bufferResponse(body, memory, this.#responseBytesMax);
+    const json = isBytes(body) ? body : await bufferResponse(body, memory, this.#responseBytesMax);
     // The next baton is lost, too.
     if (json === null) return this.#failed(400, JSON.stringify(responseTooLarge(this.#pipelineOf(request))));
     if (status !== 200) {

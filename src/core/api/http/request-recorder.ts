@@ -1,4 +1,4 @@
-import { andThen, type LogFields } from "../../base/mod.ts";
+import { andThen, isPromise, type LogFields } from "../../base/mod.ts";
 import { type Histogram, secondsBounds } from "../../metrics/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
@@ -61,7 +61,7 @@ export class RequestRecorder {
   userOf(caller: Caller, isAudited: boolean): string | null | Promise<string | null> {
     if ((this.#config.answered === null && !isAudited) || caller.authorization === null) return null;
     const user = this.#config.userOf(caller);
-    return user instanceof Promise ? user.catch(() => null) : user;
+    return isPromise(user) ? user.catch(() => null) : user;
   }
 
   record(request: FinishedRequest): void {

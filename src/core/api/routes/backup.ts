@@ -1,6 +1,6 @@
 /** Routes for the database as a whole: backups, loads and checkpoints. */
 
-import { protocolTexts } from "../../base/mod.ts";
+import { isBytes, protocolTexts } from "../../base/mod.ts";
 import { gzip, reported } from "../../base/streams/mod.ts";
 import { choiceOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
 import {
@@ -75,7 +75,7 @@ async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacke
       const isChecked = needsCheck(sql.value);
       const response = await submit("load", "text", sql.value, c.var);
       // A failed statement has the status 200.
-      const text = response.body instanceof Uint8Array ? new TextDecoder().decode(response.body) : "";
+      const text = isBytes(response.body) ? new TextDecoder().decode(response.body) : "";
       const hasFailed = text.includes('"error":');
       if (hasFailed) c.set("details", { outcome: "error" });
       const warning = isChecked && response.status === 200 && !hasFailed ? await loadWarning(c.var) : null;

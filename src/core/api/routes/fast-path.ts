@@ -1,4 +1,4 @@
-import { andThen } from "../../base/mod.ts";
+import { andThen, isPromise } from "../../base/mod.ts";
 import type { HttpApp, HttpResponse } from "../../ports/mod.ts";
 import { type Api, type ApiResponse, internalError, strayDatabaseWord } from "../http/mod.ts";
 import { type Endpoint, Exchange, endpointOf } from "./exchange.ts";
@@ -47,7 +47,7 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
           ? endpoint.rules.respond(exchange.guard(request, admission.value), admission.value)
           : admission.error,
       );
-      return response instanceof Promise ? response.then(finish, fail) : finish(response);
+      return isPromise(response) ? response.then(finish, fail) : finish(response);
     } catch (error) {
       return fail(error);
     }

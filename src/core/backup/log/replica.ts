@@ -1,4 +1,4 @@
-import { joinBytes, type Outcome } from "../../base/mod.ts";
+import { isError, joinBytes, type Outcome } from "../../base/mod.ts";
 import { type Clock, FileError, unlessAborted } from "../../ports/mod.ts";
 import {
   encodeLtxHeader,
@@ -79,7 +79,7 @@ async function isAccepted(write: Promise<unknown>): Promise<boolean> {
     await write;
     return true;
   } catch (error) {
-    if (error instanceof Error && error.name === "StoreRefusal") return false;
+    if (isError(error) && error.name === "StoreRefusal") return false;
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-import { parentOf } from "../../base/mod.ts";
+import { isBytes, parentOf } from "../../base/mod.ts";
 import { type AsyncFile, AsyncFiles, FileError, unlessAborted } from "../../ports/mod.ts";
 import type {
   ByteRange,
@@ -139,7 +139,7 @@ async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal)
     await file.call("dataSync");
     unsyncedBytes = 0;
   };
-  if (body instanceof Uint8Array) await write(body);
+  if (isBytes(body)) await write(body);
   else
     for (const reader = body.getReader(); ; ) {
       try {

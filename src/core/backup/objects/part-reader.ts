@@ -1,4 +1,4 @@
-import { freeBytes } from "../../base/mod.ts";
+import { freeBytes, isBytes } from "../../base/mod.ts";
 import type { ObjectBody } from "./object-store.ts";
 
 /** Size of the parts in which streams are uploaded. S3 allows 10,000 parts of at least 5 MiB. */
@@ -21,11 +21,11 @@ export class PartReader {
 
   constructor(body: ObjectBody) {
     this.#body = body;
-    this.#reader = body instanceof Uint8Array ? null : body.getReader();
+    this.#reader = isBytes(body) ? null : body.getReader();
   }
 
   async next(): Promise<Part> {
-    if (this.#body instanceof Uint8Array) return { bytes: this.#body, isLast: true };
+    if (isBytes(this.#body)) return { bytes: this.#body, isLast: true };
     let length = this.#take(0, this.#rest);
     // Read past the end of the part, to find out whether another part follows.
     while (this.#rest.length === 0) {

@@ -9,3 +9,4 @@ export { reported } from "./reported.ts";
 export { RetryableBody } from "./retryable-body.ts";
 export { type StopSignal, StopSwitch } from "./stop-switch.ts";
 export { type HeldMemory, StreamBody } from "./stream-body.ts";
+export { streamOf } from "./stream-of.ts";

@@ -1,5 +1,7 @@
 /** `quolite/drizzle`: Drizzle's libSQL driver, with a `Database` in place of the libSQL client. */
+
 import { construct } from "drizzle-orm/libsql/driver-core";
+import { isArrayBuffer, isBytes, isDate } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { base64Of } from "../../sql/results/mod.ts";
 import {
@@ -72,8 +74,8 @@ async function migrate(connection: Connection, statements: readonly Statement[])
 
 /** A date in Drizzle's `sql` tag has no column type to convert it, so store its milliseconds, as libSQL's client does. */
 function inputOf(value: Input): SqlInput {
-  if (value instanceof ArrayBuffer) return new Uint8Array(value);
-  return value instanceof Date ? value.getTime() : value;
+  if (isArrayBuffer(value)) return new Uint8Array(value);
+  return isDate(value) ? value.getTime() : value;
 }
 
 function resultSetOf(result: HranaResult): object {
@@ -95,13 +97,13 @@ function resultSetOf(result: HranaResult): object {
 }
 
 function jsonOf(value: unknown): unknown {
-  if (value instanceof Uint8Array) return base64Of(value);
+  if (isBytes(value)) return base64Of(value);
   return typeof value === "bigint" ? String(value) : value;
 }
 
 /** Drizzle's column types expect a BLOB as a `Buffer`, as libSQL's driver gives it. Browsers have no `Buffer`. */
 function columnValueOf(value: unknown): unknown {
-  if (!(value instanceof Uint8Array)) return value;
+  if (!isBytes(value)) return value;
   return Object(globalThis).Buffer?.from(value.buffer, value.byteOffset, value.length) ?? value;
 }
 

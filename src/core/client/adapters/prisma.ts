@@ -1,4 +1,5 @@
 /** `quolite/prisma`: a driver adapter for Prisma. */
+import { isDate } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { bytesOfBase64 } from "../../sql/results/mod.ts";
 import {
@@ -105,7 +106,7 @@ function inputOf(
 }
 
 function convert(value: SqlInput | Date, scalarType: string | undefined, format: TimestampFormat): SqlInput {
-  if (value instanceof Date) return format === "iso8601" ? value.toISOString().replace("Z", "+00:00") : value.getTime();
+  if (isDate(value)) return format === "iso8601" ? value.toISOString().replace("Z", "+00:00") : value.getTime();
   if (typeof value !== "string") return value;
   switch (scalarType) {
     case "datetime":

@@ -1,5 +1,7 @@
 /** The client's side of `base/protocol/heartbeats.ts`. */
+
 import { heartbeats } from "../../base/protocol/mod.ts";
+import { streamOf } from "../../base/streams/mod.ts";
 
 /** A body of this size arrives within half a second even on a slow link, and the runtime reads it faster without a stream. */
 const shortBytesMax = 16 * 1024;
@@ -13,7 +15,7 @@ export async function withoutHeartbeats(response: Response, heard: () => void): 
   const isLate = response.headers.has(heartbeats.lateHeader);
   const length = response.headers.get("content-length");
   if ((!isLate && length !== null && Number(length) <= shortBytesMax) || response.status !== 200) return response;
-  const reader = (response.body ?? new Blob([]).stream()).getReader();
+  const reader = (response.body ?? streamOf(null)).getReader();
   const read = async (): Promise<Uint8Array | null> => {
     const { done, value } = await reader.read();
     heard();

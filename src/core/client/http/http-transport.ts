@@ -1,4 +1,5 @@
 import { type LeaseId, messageOf, protocolTexts } from "../../base/mod.ts";
+import { streamOf } from "../../base/streams/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import { type ClientCommand, type LeaseRequest, limitsOverHttp } from "../../sql/request/mod.ts";
 import {
@@ -24,6 +25,7 @@ import {
   pragmasParameter,
   refusalCode,
   type SendOptions,
+  sendable,
   type TokenRequest,
   type Transport,
   tokenFailure,
@@ -63,7 +65,7 @@ const readJson: Exchange<unknown>["read"] = (response, node, stop) => node.watch
 
 /** Buffers the rows of a write, so that it can be retried until they have all arrived. */
 const readWhole: Exchange<ReadableStream<Uint8Array>>["read"] = async (response, node, stop) =>
-  (await node.watch(response.blob(), stop)).stream();
+  streamOf(await node.watch(response.arrayBuffer(), stop));
 
 /** Reads the response of a route whose errors are plain text. */
 const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop) => {
@@ -298,7 +300,7 @@ export class HttpTransport implements Transport {
   }
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
-    const init = { method: "POST", body: await blobOf(data, signal) };
+    const init = { method: "POST", body: await sendable(await blobOf(data, signal)) };
     // A proxy may send the request twice.
     const hasKey = path.includes("&once=");
     return this.#send({

@@ -9,6 +9,7 @@
  * link is clear and requests fail over without that time. The slow part might still be the node's own link, so a *patient* request, which
  * can't be repeated or has been lost before, always waits for it.
  */
+import { isError } from "../../base/mod.ts";
 import { heartbeats } from "../../base/protocol/mod.ts";
 import { type Entropy, withTimeLimit } from "../../ports/mod.ts";
 import { closedFailure } from "../mod.ts";
@@ -242,7 +243,7 @@ export class RemoteNode {
       this.heard();
       return null;
     } catch (error) {
-      return error instanceof Error ? error : new Error(String(error));
+      return isError(error) ? error : new Error(String(error));
     }
   }
 

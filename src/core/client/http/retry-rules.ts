@@ -1,3 +1,4 @@
+import { isError } from "../../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { readStatement, WordReader } from "../../sql/words/mod.ts";
 import { beginSql, type HranaRequest } from "../mod.ts";
@@ -47,7 +48,7 @@ const unconnectedOnDeno = "client error (Connect)";
 
 /** Returns whether an error proves that a request has not run. A browser's `fetch` never tells. */
 export function isUnsent(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
+  if (!isError(error)) return false;
   const isOwn = ("code" in error && unconnected.test(String(error.code))) || error.message.includes(unconnectedOnDeno);
   return isOwn || isUnsent(error.cause);
 }

@@ -1,5 +1,6 @@
-import { messageOf, protocolTexts } from "../../base/mod.ts";
+import { isError, messageOf, protocolTexts } from "../../base/mod.ts";
 import { heartbeats } from "../../base/protocol/mod.ts";
+import { streamOf } from "../../base/streams/mod.ts";
 import { delay, randomHex, unlessAborted } from "../../ports/mod.ts";
 import { resumedKey } from "../../sql/results/mod.ts";
 import {
@@ -374,7 +375,7 @@ export class Sender {
     broken: (reason: string) => Error,
     timeouts?: SilenceTimeouts,
   ): ReadableStream<Uint8Array> {
-    const reader = (response.body ?? new Blob([]).stream()).getReader();
+    const reader = (response.body ?? streamOf(null)).getReader();
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
       try {
         const { done, value } = await node.watch(unlessAborted(stop.signal, reader.read()), stop, timeouts);
@@ -461,7 +462,7 @@ const isPage = ({ headers }: Response): boolean => headers.get("content-type")?.
 
 /** Node's `fetch` puts the real reason in `cause`. */
 function reasonOf(error: unknown): string {
-  const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
+  const cause = isError(error) && isError(error.cause) ? error.cause : error;
   return messageOf(cause) || String(Object(cause).code);
 }
 

@@ -1,4 +1,4 @@
-import { build, type LogIndex, type NodeId } from "../../base/mod.ts";
+import { build, isBytes, type LogIndex, type NodeId } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import { type HubConfig, WatchedFiles } from "../../config/mod.ts";
 import { isVoter, type Snapshot } from "../../consensus/raft/mod.ts";
@@ -202,7 +202,7 @@ export class HubFollower {
   }
 
   async #expand(body: CallBody | null): Promise<Uint8Array<ArrayBuffer> | null> {
-    if (!(body instanceof Uint8Array)) return null;
+    if (!isBytes(body)) return null;
     return beginsAsGzip(body) ? this.#options.ports.compression.decompress(body, expandedBytesMax) : body;
   }
 

@@ -1,4 +1,4 @@
-import { type LogIndex, logIndex } from "../../base/mod.ts";
+import { isError, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { CommittedEntry, CommittedLog, DatabaseVersion, LogFollower, LogSubscription } from "../../service/mod.ts";
 import type { EntryFrames } from "../../storage/pages/mod.ts";
 import type { FrameHistory } from "../../storage/threads/mod.ts";
@@ -145,7 +145,7 @@ class Subscription implements LogSubscription {
       if (this.#state === "compacted") this.#follower.compacted();
     } catch (error) {
       this.#end("ended");
-      this.#events.log(`a follower of the log failed: ${error instanceof Error ? error.stack : error}`);
+      this.#events.log(`a follower of the log failed: ${isError(error) ? error.stack : error}`);
     }
     this.#isSending = false;
   }

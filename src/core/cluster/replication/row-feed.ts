@@ -1,4 +1,4 @@
-import { createHasher, isOutboundAddress, type LogIndex, logIndex } from "../../base/mod.ts";
+import { createHasher, isBytes, isOutboundAddress, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 import type { CallHandlers, PeerNetwork } from "../../peers/transport/mod.ts";
@@ -265,7 +265,7 @@ export class RowFeed implements RowChanges {
         if (value.after > position.index) oldest = Math.min(oldest, value.after);
         continue;
       }
-      const bytes = body instanceof Uint8Array ? body : new Uint8Array(0);
+      const bytes = isBytes(body) ? body : new Uint8Array(0);
       const block = RowBlock.received(position, value.end, bytes, hasher);
       if (block !== null && isBefore(position, block.end)) return this.#keep(block);
       isSure = false;

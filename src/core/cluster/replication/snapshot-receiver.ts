@@ -1,4 +1,4 @@
-import { assert, done, failed, type NodeId, type Outcome, present, type Term } from "../../base/mod.ts";
+import { assert, done, failed, isBytes, type NodeId, type Outcome, present, type Term } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { AppendEntries, EntryId, Message, Snapshot } from "../../consensus/raft/mod.ts";
@@ -134,7 +134,7 @@ export class SnapshotReceiver {
     }
     if (signal?.aborted === true) return missed("it is not needed any more");
     const shape = answer.value;
-    const replies = sent.type === "answered" && sent.body instanceof Uint8Array ? sent.body : null;
+    const replies = sent.type === "answered" && isBytes(sent.body) ? sent.body : null;
     const receipts = sent.type === "answered" && replies !== null ? { index, ...sent.value, replies } : null;
     this.#events.log(
       `fetching snapshot of ${from} at index ${index}: ${shape.pageCount} pages of ${shape.pageSize} bytes`,
@@ -197,7 +197,7 @@ export class SnapshotReceiver {
   }
 
   async #chunkOf(answer: CallResult<"snapshot-ask" | "image-ask">): Promise<Uint8Array<ArrayBuffer> | null> {
-    if (answer.type !== "answered" || !(answer.body instanceof Uint8Array)) return null;
+    if (answer.type !== "answered" || !isBytes(answer.body)) return null;
     return beginsAsGzip(answer.body) ? this.#ports.compression.decompress(answer.body, chunkBytesMax) : answer.body;
   }
 

@@ -1,3 +1,4 @@
+import { isBytes } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 import {
@@ -145,7 +146,7 @@ export class CallClient implements ConnectionEvents {
   #fields<N extends CallName>(args: CallArguments[N], options: CallOptions): CallFields<N> {
     const { timeoutMs, body = null, authorization = null, extended } = options;
     const deadlineMs = this.#ports.clock.monotonicMs() + Math.min(timeoutMs, timerMsMax);
-    const isTransfer = options.isTransfer ?? (body instanceof Uint8Array ? !isShort(body) : body !== null);
+    const isTransfer = options.isTransfer ?? (isBytes(body) ? !isShort(body) : body !== null);
     return { id: ++this.#lastId, args, body, authorization, deadlineMs, timeoutMs, extended, isTransfer };
   }
 
@@ -254,7 +255,7 @@ export class CallClient implements ConnectionEvents {
   #refusal(call: ClientCall, timeoutMs: number, signal: StopSignal | undefined): string | null {
     if (signal?.aborted === true) return "cancelled";
     if (!(timeoutMs > 0)) return this.#timeoutText("dial");
-    if (call.body instanceof Uint8Array && call.body.length > collectedBytesMax) return "the body is too long";
+    if (isBytes(call.body) && call.body.length > collectedBytesMax) return "the body is too long";
     if (this.#calls.size + this.#waiting.length >= callsMax) return "too many calls are in progress";
     if ((this.#connection?.unsentBytes ?? 0) > unsentBytesMax) return "the send buffer is full";
     return null;
@@ -290,7 +291,7 @@ export class CallClient implements ConnectionEvents {
     const { id, body } = call;
     this.#calls.set(id, call);
     call.writtenInFlush = connection.flushes;
-    if (call instanceof StatementsCall && body instanceof Uint8Array && isShort(body)) {
+    if (call instanceof StatementsCall && isBytes(body) && isShort(body)) {
       this.#batcher.add(call, body);
       connection.requestFlush();
       return;
@@ -299,7 +300,7 @@ export class CallClient implements ConnectionEvents {
     const { name, payload: args, authorization } = call;
     const form = formOf(body);
     const timeoutMs = call.deadlineMs - this.#ports.clock.monotonicMs();
-    const whole = form === "whole" && body instanceof Uint8Array ? body : undefined;
+    const whole = form === "whole" && isBytes(body) ? body : undefined;
     connection.write(encodeCallFrame({ type: "call", id, name, timeoutMs, authorization, body: form, args }), whole);
     if (body === null || whole !== undefined) return;
     call.outgoing = new OutgoingBody(body, bodySinkOf(connection, id));

@@ -1,4 +1,4 @@
-import { freeBytes, joinBytes, messageOf } from "../../base/mod.ts";
+import { freeBytes, isBytes, joinBytes, messageOf } from "../../base/mod.ts";
 import {
   type BodyForm,
   bodyWindowBytes,
@@ -364,16 +364,16 @@ export class CallServer {
     if (answer.type === "failed") this.#fail(id, answer.error);
     else if (answer.type === "unanswered")
       this.#send({ type: "unanswered", id, reason: answer.reason }, encodeReasonCode(answer.code));
-    else if (name === "statements" && isBatchable(answer.value) && body instanceof Uint8Array && isShort(body)) {
+    else if (name === "statements" && isBatchable(answer.value) && isBytes(body) && isShort(body)) {
       this.#batcher.add(id, answer.value, body);
       this.#connection.requestFlush();
     } else {
       const form = formOf(body);
-      const whole = form === "whole" && body instanceof Uint8Array ? body : undefined;
+      const whole = form === "whole" && isBytes(body) ? body : undefined;
       this.#send({ type: "answer", id, body: form, value: writeValue(name, answer.value) }, whole);
       if (whole !== undefined && answer.isOwned === true) freeBytes(whole);
       if (body !== null && whole === undefined) {
-        entry.replyBytes = body instanceof Uint8Array ? body.length : chunkBytesMax + bodyWindowBytes;
+        entry.replyBytes = isBytes(body) ? body.length : chunkBytesMax + bodyWindowBytes;
         this.#replyBytes += entry.replyBytes;
         entry.outgoing = new OutgoingBody(
           body,

@@ -1,4 +1,4 @@
-import { type NodeId, outboundAddress, present } from "../../base/mod.ts";
+import { isBytes, type NodeId, outboundAddress, present } from "../../base/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
 import {
   type CallName,
@@ -43,7 +43,7 @@ export interface GuestEvents {
 function memoryOf(value: unknown): number {
   if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + memoryOf(item), 0);
   if (typeof value === "string") return 2 * value.length;
-  return value instanceof Uint8Array ? value.length : 0;
+  return isBytes(value) ? value.length : 0;
 }
 
 /** The hub's end of a guest's connection. It shares no state with the connections between members, and carries only calls. */
@@ -182,7 +182,7 @@ export class GuestConnection implements PeerSocketEvents {
   }
 
   async #called<N extends CallName>(handler: CallHandler, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
-    const bytes = this.#callBytes + (call.body instanceof Uint8Array ? call.body.length : 0);
+    const bytes = this.#callBytes + (isBytes(call.body) ? call.body.length : 0);
     this.#charge(costMs.frame);
     this.#runningBytes += bytes;
     try {

@@ -1,4 +1,4 @@
-import { freeBytes, messageOf } from "../../base/mod.ts";
+import { freeBytes, isBytes, messageOf } from "../../base/mod.ts";
 import { bodyWindowBytes, chunkBytesMax, chunkCost } from "../wire/mod.ts";
 import type { CallBody } from "./call-types.ts";
 
@@ -29,7 +29,7 @@ export class OutgoingBody {
   constructor(body: CallBody, sink: BodySink, isOwned = false) {
     this.#sink = sink;
     this.#isOwned = isOwned;
-    if (body instanceof Uint8Array) {
+    if (isBytes(body)) {
       this.#rest = body;
       this.#exhausted = true;
     } else this.#reader = body.getReader();

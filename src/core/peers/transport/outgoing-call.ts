@@ -1,3 +1,4 @@
+import { isBytes } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
 import {
   type BodyForm,
@@ -22,7 +23,7 @@ export const collectedBytesMax = 1024 * 1024 * 1024;
 /** Returns how a body is sent. Short ones are part of the frame that announces them. */
 export function formOf(body: CallBody | null): BodyForm {
   if (body === null) return null;
-  if (!(body instanceof Uint8Array)) return "stream";
+  if (!isBytes(body)) return "stream";
   return body.length <= chunkBytesMax ? "whole" : body.length;
 }
 

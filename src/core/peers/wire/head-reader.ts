@@ -1,6 +1,7 @@
 import {
   done,
   failed,
+  isBytes,
   type LogIndex,
   logIndex,
   type NodeId,
@@ -140,7 +141,7 @@ export class HeadReader {
 
   bytes(): Uint8Array {
     const value = this.raw();
-    return value instanceof Uint8Array ? value : this.#expected("bytes", new Uint8Array(0));
+    return isBytes(value) ? value : this.#expected("bytes", new Uint8Array(0));
   }
 
   index(): LogIndex {

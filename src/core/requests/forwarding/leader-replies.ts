@@ -1,4 +1,5 @@
-import { type LogIndex, protocolTexts, uncheckedTexts } from "../../base/mod.ts";
+import { isBytes, type LogIndex, protocolTexts, uncheckedTexts } from "../../base/mod.ts";
+import { streamOf } from "../../base/streams/mod.ts";
 import type { CallBody, CallResult } from "../../peers/transport/mod.ts";
 import {
   type CallName,
@@ -96,7 +97,7 @@ const statementMapping = (operation: string): ReplyMapping<Reply, "statements"> 
       return served ? { ...text, servedBy } : text;
     }
     const { served, statements } = value;
-    const failure = served ? null : body instanceof Uint8Array ? failureOfBody(body) : longFailure;
+    const failure = served ? null : isBytes(body) ? failureOfBody(body) : longFailure;
     if (body instanceof ReadableStream) return { type: "stream", body, failure, statements, servedBy };
     const reply = { type: "json", body: body ?? new Uint8Array(0), failure, statements, servedBy } as const;
     return value.isReplayed === true ? { ...reply, isReplayed: true } : reply;
@@ -159,7 +160,7 @@ export const loadMapping: ReplyMapping<LoadFileReply, "load"> = {
   answered: (_value, body, { address }) => ({
     type: "done",
     servedBy: address,
-    warning: body instanceof Uint8Array && body.length > 0 ? new TextDecoder().decode(body) : null,
+    warning: isBytes(body) && body.length > 0 ? new TextDecoder().decode(body) : null,
   }),
   refused: ({ code, message }) =>
     code === "INVALID_REQUEST"
@@ -218,6 +219,3 @@ export const actionMapping = (operation: string): ReplyMapping<ActionReply, "rem
   unauthorized: notAuthorized(operation),
   isRetryable: false,
 });
-
-const streamOf = (body: CallBody | null): ReadableStream<Uint8Array> =>
-  body instanceof ReadableStream ? body : new Blob(body === null ? [] : [body]).stream();

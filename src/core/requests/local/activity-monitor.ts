@@ -1,5 +1,5 @@
 import type { FindUser } from "../../auth/mod.ts";
-import { goDuration, logFields } from "../../base/mod.ts";
+import { goDuration, isPromise, logFields } from "../../base/mod.ts";
 import type { Logger, RuntimePorts } from "../../ports/mod.ts";
 import type { EndOutcome, EndRemotely, LinkedActivityRow, LocalActivity, NodeActivity } from "../../service/mod.ts";
 import { type Activity, linkPrefix, type TrackedActivity } from "./activity.ts";
@@ -159,7 +159,7 @@ export class ActivityMonitor implements LocalActivity {
   }
 
   #within<T>(limitMs: number, result: T | Promise<T>, fallback: T): T | Promise<T> {
-    if (!(result instanceof Promise)) return result;
+    if (!isPromise(result)) return result;
     const late = Promise.withResolvers<T>();
     const cancelTimer = this.#parts.ports.timers.after(limitMs, () => late.resolve(fallback));
     return Promise.race([result, late.promise]).finally(cancelTimer);

@@ -1,4 +1,4 @@
-import { present, takeOut } from "../../base/mod.ts";
+import { isBytes, present, takeOut } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import { parseDatabaseCommand } from "../../sql/request/mod.ts";
@@ -183,7 +183,7 @@ export class LongWrites {
         cleanUps.push(() => session.command({ type: "end" }, false));
       });
       const body = step?.type === "commit" ? step.body : null;
-      if (body === null || body instanceof Uint8Array || body.type !== "transaction") return null;
+      if (body === null || isBytes(body) || body.type !== "transaction") return null;
       const commitInTurn = async (last: PageChanges): Promise<T | null> => {
         await queue((granted) => writeLock.enter(granted));
         return signal.aborted ? null : commit(last);

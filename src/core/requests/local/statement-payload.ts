@@ -1,4 +1,4 @@
-import { assert, freeBytes } from "../../base/mod.ts";
+import { assert, freeBytes, isBytes } from "../../base/mod.ts";
 import { bodyHeadBytes } from "../../sql/request/mod.ts";
 import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -32,8 +32,7 @@ export class StatementPayload {
     if (this.#request !== null) return this.#request;
     const call = this.#call;
     const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
-    if (body instanceof Uint8Array && body.length >= longBodyBytes)
-      this.#head ??= new Uint8Array(body.subarray(0, bodyHeadBytes));
+    if (isBytes(body) && body.length >= longBodyBytes) this.#head ??= new Uint8Array(body.subarray(0, bodyHeadBytes));
     const { options: asked, timeoutMs = Number.POSITIVE_INFINITY } = call.requestOptions;
     const isUrgent = wasAside || (call.isForwarded && timeoutMs <= urgentMsMax);
     const keepsWriter = call.isForwarded && call.followerWait === undefined && namedDatabase !== undefined;
@@ -54,7 +53,7 @@ export class StatementPayload {
   get source(): { readonly format: WorkRequest["format"]; readonly head: Uint8Array } {
     const call = this.#call;
     const { format, body } = this.#request ?? (call.endpoint === "values" ? call.encode(call.body) : call);
-    assert(body instanceof Uint8Array, "only a commit has pages for a body");
+    assert(isBytes(body), "only a commit has pages for a body");
     return { format, head: this.#head ?? body };
   }
 

@@ -11,7 +11,7 @@
  * A write may be reported as refused only if it can no longer run. Until it is posted, the queue in which it waits decides that.
  * Afterwards this thread and the engine thread race for the cancel token, and only a write whose token was reclaimed is sure to be skipped.
  */
-import { protocolTexts, type Term } from "../../base/mod.ts";
+import { isBytes, protocolTexts, type Term } from "../../base/mod.ts";
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { ActivityState } from "../../service/mod.ts";
 import { writtenDatabases } from "../../sql/request/mod.ts";
@@ -192,7 +192,7 @@ export class WriteTask {
       this.#dispatch();
     };
     const { body, requestOptions } = this.#call;
-    const isNamed = this.#owner.namedDatabase !== undefined && body instanceof Uint8Array;
+    const isNamed = this.#owner.namedDatabase !== undefined && isBytes(body);
     const names = isNamed ? writtenDatabases(requestOptions.options, body) : undefined;
     const lockRequest = this.#host.writeLock.enter(begin, names, this.#isPatient);
     if (!lockRequest.isWaiting) return;

@@ -1,5 +1,8 @@
 /** The node's side of `base/protocol/heartbeats.ts`. */
+
+import { isPromise } from "../../base/mod.ts";
 import { heartbeats } from "../../base/protocol/mod.ts";
+import { streamOf } from "../../base/streams/mod.ts";
 import {
   type ConnectionInfo,
   delay,
@@ -43,7 +46,7 @@ export class HeartbeatApp implements HttpApp {
   readonly fastPath: HttpApp["fastPath"] = (request, connection) => {
     const response = this.#app.fastPath(request, connection);
     if (response === null || !wantsHeartbeats(request)) return response;
-    return response instanceof Promise ? this.#await(response, request, connection) : this.#timely(response);
+    return isPromise(response) ? this.#await(response, request, connection) : this.#timely(response);
   };
 
   readonly fetch: HttpApp["fetch"] = (request, connection) => {
@@ -127,8 +130,7 @@ export class HeartbeatApp implements HttpApp {
 /** Yields a line with the response's status and headers, and then its body. */
 function lateSource(response: Promise<HttpResponse>): Source {
   let reader: Source | undefined;
-  const open = ({ body }: HttpResponse): Source =>
-    (reader ??= (body instanceof ReadableStream ? body : new Blob([body ?? ""]).stream()).getReader());
+  const open = ({ body }: HttpResponse): Source => (reader ??= streamOf(body).getReader());
   return {
     async read() {
       if (reader !== undefined) return reader.read();

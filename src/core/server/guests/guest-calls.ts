@@ -1,4 +1,4 @@
-import { logIndex } from "../../base/mod.ts";
+import { isBytes, logIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { CommonAbility } from "../../cluster/membership/mod.ts";
 import { type IncomingCall, isForMembers, membershipProof, type OutgoingReply } from "../../peers/transport/mod.ts";
@@ -111,7 +111,7 @@ async function statements(
   call: IncomingCall<StatementsCallName>,
 ): Promise<OutgoingReply<"statements">> {
   const { host } = context;
-  const body = call.body instanceof Uint8Array ? call.body : new Uint8Array(0);
+  const body = isBytes(call.body) ? call.body : new Uint8Array(0);
   const args = checkStatements(call.args, body, guest.token);
   if (!args.ok) return refusal(args.error);
   const { endpoint, format } = args.value;
@@ -134,7 +134,7 @@ async function atLeader<N extends CallName>(
   call: IncomingCall<N>,
   share: keyof LeaderShares = "others",
 ): Promise<OutgoingReply<N>> {
-  const bodyBytes = call.body instanceof Uint8Array ? call.body.length : 0;
+  const bodyBytes = isBytes(call.body) ? call.body.length : 0;
   const free = await context.shares[share].take(guest.token, bodyBytes, call.signal);
   if (free === null) return notNow;
   try {

@@ -6,7 +6,7 @@
  * The timeouts measure silence, so a member behind a slow link takes as long as its answer needs. Before its first reply, such a member
  * can't be told from an absent one. An absent member therefore gets the full wait once, and a short one until it replies again.
  */
-import { isOutboundAddress, protocolTexts, unreachable } from "../../base/mod.ts";
+import { isBytes, isOutboundAddress, protocolTexts, unreachable } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import {
@@ -211,7 +211,7 @@ export class ClusterWorkload {
   }
 
   async #decompressed(body: CallBody | null): Promise<CallBody | null> {
-    const isCompressed = body instanceof Uint8Array && beginsAsGzip(body);
+    const isCompressed = isBytes(body) && beginsAsGzip(body);
     return isCompressed ? this.#ports.compression.decompress(body, answerBytesMax) : body;
   }
 

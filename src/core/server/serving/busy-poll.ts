@@ -1,3 +1,4 @@
+import { isPromise } from "../../base/mod.ts";
 import type { Clock, HttpApp, Timers } from "../../ports/mod.ts";
 
 /** A sequential client usually sends its next request within this time of a response. */
@@ -41,7 +42,7 @@ export class BusyPoll {
     this.#requests++;
     if (this.#isPolling) this.#skipsNext = skipsMin;
     // Not `finally`, whose extra promise would delay the response.
-    if (answer instanceof Promise) answer.then(this.#answered, this.#answered);
+    if (isPromise(answer)) answer.then(this.#answered, this.#answered);
     else this.#answered();
     return answer;
   }

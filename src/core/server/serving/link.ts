@@ -1,4 +1,4 @@
-import { AssertionError, assert, IdMap, joinBytes } from "../../base/mod.ts";
+import { AssertionError, assert, IdMap, isBytes, isPromise, joinBytes, messageOf } from "../../base/mod.ts";
 import { type ConnectionInfo, failureText, type Timers } from "../../ports/mod.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -78,7 +78,7 @@ export interface PackedError {
 
 export const packError = (error: unknown): PackedError => ({
   text: failureText(error),
-  message: error instanceof Error ? error.message : String(error),
+  message: messageOf(error),
   isAssertion: error instanceof AssertionError,
 });
 
@@ -274,7 +274,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     this.#clients.add(id, client);
     try {
       const result = run();
-      if (result instanceof Promise) result.then(done, failed);
+      if (isPromise(result)) result.then(done, failed);
       else done(result);
     } catch (error) {
       failed(error);
@@ -369,9 +369,9 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     const value = given as Value;
     const body = value?.body;
     if (typeof body !== "object" || body === null) return value;
-    if (body instanceof Uint8Array) this.#bodies.push(body);
+    if (isBytes(body)) this.#bodies.push(body);
     else this.#streams.set(stream, body);
-    return { ...value, body: body instanceof Uint8Array ? body.length : "stream" };
+    return { ...value, body: isBytes(body) ? body.length : "stream" };
   }
 
   #send(message: Message): void {

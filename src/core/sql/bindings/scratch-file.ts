@@ -1,4 +1,4 @@
-import { Budget } from "../../base/mod.ts";
+import { Budget, isBytes } from "../../base/mod.ts";
 import { ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { VfsFile } from "./page-file.ts";
@@ -153,7 +153,7 @@ export class ScratchFile implements VfsFile {
 
   close(): void {
     const [first] = this.#chunks;
-    if (first instanceof Uint8Array) this.#budget.spare = first.fill(0, 0, this.#sizeBytes);
+    if (isBytes(first)) this.#budget.spare = first.fill(0, 0, this.#sizeBytes);
     this.#sizeBytes = 0;
     this.#budget.free(this.#chunks.splice(0), this.#owner);
     this.#closeDisk();

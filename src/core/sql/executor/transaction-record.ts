@@ -4,7 +4,7 @@
  */
 
 import { Packr } from "msgpackr/pack";
-import type { DatabaseIdentity, TableRules } from "../../base/mod.ts";
+import { type DatabaseIdentity, isBytes, type TableRules } from "../../base/mod.ts";
 import { isConstraint } from "../results/mod.ts";
 import type {
   ChangeCounters,
@@ -124,8 +124,7 @@ export class Tape implements StatementTape {
   bound(index: number, type: number, value: number | bigint | Uint8Array): void {
     // MessagePack would drop the sign of a negative zero.
     const exact = Object.is(value, -0) ? "-0" : value;
-    if (this.#fits(value))
-      this.record.bindings.push([index, type, exact instanceof Uint8Array ? exact.slice() : exact]);
+    if (this.#fits(value)) this.record.bindings.push([index, type, isBytes(exact) ? exact.slice() : exact]);
   }
 
   draw<T extends SqlResult>(source: string, fresh: T): T {
@@ -197,7 +196,7 @@ export class Tape implements StatementTape {
   }
 
   #fits(value: SqlResult): boolean {
-    this.bytes += valueBytes + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
+    this.bytes += valueBytes + (typeof value === "string" || isBytes(value) ? value.length : 0);
     return this.isReplayable;
   }
 
@@ -254,7 +253,7 @@ const isTimestamp = (value: string, nowMs: number): boolean =>
 
 function runAgain(statement: SqlStatement, { bindings, steps, hash }: RecordedStatement): void {
   for (const [index, type, value] of bindings) {
-    if (value instanceof Uint8Array) statement[type === StorageClass.text ? "bindText" : "bindBlob"](index, value);
+    if (isBytes(value)) statement[type === StorageClass.text ? "bindText" : "bindBlob"](index, value);
     else if (type === StorageClass.null) statement.bindNull(index);
     else if (type === StorageClass.real) statement.bindReal(index, Number(value));
     else statement.bindInteger(index, BigInt(value));

@@ -56,7 +56,8 @@ interface ScriptThreads {
  */
 export type ScriptPlace = "here" | "nowhere" | ScriptThreads;
 
-const isScript = (module: unknown): module is ScriptModule => module instanceof Object && "url" in module;
+const isScript = (module: unknown): module is ScriptModule =>
+  typeof module === "object" && module !== null && "url" in module;
 
 async function scriptFunctions(
   modules: readonly ScriptModule[],

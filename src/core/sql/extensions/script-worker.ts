@@ -1,4 +1,4 @@
-import { done, failed, messageOf } from "../../base/mod.ts";
+import { done, failed, isBytes, messageOf } from "../../base/mod.ts";
 import type { ModuleDescription } from "./module-thread.ts";
 import { loadScript, loadScripts, runnerFor, type ScriptCall } from "./script.ts";
 import { packMessage, type ScriptReply, unpackMessage } from "./script-messages.ts";
@@ -13,7 +13,7 @@ export interface ScriptThreadData {
 
 /** Runs a call whose values are views of a message. MessagePack's byte arrays are Node's buffers. */
 function answerTo(run: ReturnType<typeof runnerFor>, [id, values, group]: ScriptCall): ScriptReply {
-  const own = values.map((value) => (value instanceof Uint8Array ? new Uint8Array(value) : value));
+  const own = values.map((value) => (isBytes(value) ? new Uint8Array(value) : value));
   try {
     return { result: run([id, own, group]) };
   } catch (error) {

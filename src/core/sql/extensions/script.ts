@@ -1,4 +1,4 @@
-import { messageOf, present } from "../../base/mod.ts";
+import { isBytes, isPromise, messageOf, present } from "../../base/mod.ts";
 import {
   type AddedFunction,
   type FunctionContext,
@@ -112,8 +112,8 @@ function resultOf(value: unknown): SqlResult {
       if (BigInt.asIntN(64, value) !== value) throw new RangeError("integers have 64 bits");
       return value;
     default:
-      if (value === null || value instanceof Uint8Array) return value;
-      if (value instanceof Promise) {
+      if (value === null || isBytes(value)) return value;
+      if (isPromise(value)) {
         // An unhandled rejection would end the thread.
         value.catch(() => undefined);
         throw new TypeError("SQL functions can't be async");

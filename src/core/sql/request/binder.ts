@@ -1,3 +1,4 @@
+import { isBytes } from "../../base/mod.ts";
 import type { Failure } from "../results/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import type { Parameter } from "./parsed-body.ts";
@@ -127,7 +128,7 @@ const shortText = new Uint8Array(1024);
 export function bindValues(statement: SqlStatement, values: readonly unknown[]): boolean {
   const { parameterCount: count } = statement;
   const [first] = values;
-  if (typeof first === "object" && first !== null && !(first instanceof Uint8Array))
+  if (typeof first === "object" && first !== null && !isBytes(first))
     return values.length === 1 && bindNamed(statement, first as Readonly<Record<string, unknown>>);
   if (values.length !== count) return false;
   for (let index = 1; index <= count; index++) if (!bindValue(statement, index, values[index - 1])) return false;
@@ -170,7 +171,7 @@ function bindValue(statement: SqlStatement, index: number, value: unknown): bool
       return true;
     default:
       if (value === null) statement.bindNull(index);
-      else if (value instanceof Uint8Array) statement.bindBlob(index, value);
+      else if (isBytes(value)) statement.bindBlob(index, value);
       else return false;
       return true;
   }

@@ -1,4 +1,4 @@
-import { assert, ConfigurationError, createHasher, type Hasher, present } from "../../base/mod.ts";
+import { assert, ConfigurationError, createHasher, type Hasher, isBytes, present } from "../../base/mod.ts";
 import {
   Action,
   CSystem,
@@ -52,7 +52,7 @@ const utf8 = 1;
  * Rejects if `wasm` is neither or doesn't start. One instance serves one thread.
  */
 export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sqlite> {
-  const module = wasm instanceof Uint8Array ? await WebAssembly.compile(withSqliteChecks(new Uint8Array(wasm))) : wasm;
+  const module = isBytes(wasm) ? await WebAssembly.compile(withSqliteChecks(new Uint8Array(wasm))) : wasm;
   if (!(module instanceof WebAssembly.Module)) throw new TypeError("SQLite's WASM is a module or its bytes");
   const memory = new WasmMemory(ports.memory ?? null);
   const { imports } = new CSystem(ports.clock, memory);

@@ -1,4 +1,4 @@
-import { assert, messageOf, present } from "../../base/mod.ts";
+import { assert, isBytes, messageOf, present } from "../../base/mod.ts";
 import {
   FunctionFlag,
   type Heap,
@@ -130,7 +130,7 @@ export class SqlFunctions {
       if (count > 0) tape?.spoil();
       this.#run(context, called.name, () => {
         const result = called.call(this.#read(count, values), this.#services);
-        return tape ? tape.draw(called.name, result instanceof Uint8Array ? new Uint8Array(result) : result) : result;
+        return tape ? tape.draw(called.name, isBytes(result) ? new Uint8Array(result) : result) : result;
       });
     };
     const general = heap.install("v(pip)", call);

@@ -1,4 +1,4 @@
-import { assert, done, failed, type Hasher, type LogIndex, type Outcome, type Term } from "../../base/mod.ts";
+import { assert, done, failed, type Hasher, isBytes, type LogIndex, type Outcome, type Term } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import {
   type DecodedPages,
@@ -185,7 +185,7 @@ export class EntryAppender {
     if (!writeChanges(changes, file === null ? null : this.#files.open(file, "read"), store)) return "disk full";
     // If this transaction has not written page 1, keep the current size, which other transactions may have changed.
     if (pgnos.includes(1)) store.truncate(pageCount);
-    if (isOn && rows instanceof Uint8Array) this.pendingRows.replace(rows);
+    if (isOn && isBytes(rows)) this.pendingRows.replace(rows);
     if (isOn && typeof rows === "string") this.pendingRows.fail(rows);
     return null;
   }

@@ -4,6 +4,7 @@
  * A row only goes back into a table if it certainly belongs there: it hangs below the table's root, or it is a current orphan that fits
  * a gap of no other tree. All other rows are set aside (`NewDatabase.keepFound`).
  */
+import { isBytes } from "../../base/mod.ts";
 import { foldCase } from "../../sql/words/mod.ts";
 import { uint32At } from "../databases/mod.ts";
 import { create, type DamagedSchema, readSchema, restoreRootless, type SchemaObject } from "./damaged-schema.ts";
@@ -98,7 +99,7 @@ class TableCopy {
   #keepUnverified(tree: Tree | undefined, root: number, row: Row): void {
     const values = row.unverified ?? row.values;
     const [, data] = values;
-    if (tree?.name === "sqlite_pages" && row.rowId !== null && data instanceof Uint8Array)
+    if (tree?.name === "sqlite_pages" && row.rowId !== null && isBytes(data))
       this.#unverifiedPages.set(row.rowId, data);
     else if (tree === undefined || (tree.type === "table" && !isInternal(tree)))
       this.#target.keepFound("checksum mismatch", tree?.name ?? null, root, { ...row, values });

@@ -1,4 +1,4 @@
-import { assert, joinBytes, present, requestId } from "../../base/mod.ts";
+import { assert, isBytes, joinBytes, present, requestId } from "../../base/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import { arraysOf } from "./page-changes.ts";
 import type { StatementRequest, WorkRequest } from "./statement-messages.ts";
@@ -41,7 +41,7 @@ const formats = ["json", "text", "batch", "pipeline", "cursor", "single", "trans
 export const longBodyBytes = 64 * 1024;
 
 const isShort = (body: WorkRequest["body"]): body is Uint8Array<ArrayBuffer> =>
-  body instanceof Uint8Array && body.length < longBodyBytes;
+  isBytes(body) && body.length < longBodyBytes;
 
 /** Packs requests. The buffers in `transfer` must be transferred with the message and can't be used afterwards. */
 export function packRequests<Request extends WorkRequest>(
@@ -74,7 +74,7 @@ export function packRequests<Request extends WorkRequest>(
     heads[head + 8] = end;
     head += headLength;
   }
-  const arrays = longBodies.flatMap((body) => (body instanceof Uint8Array ? body : arraysOf(body)));
+  const arrays = longBodies.flatMap((body) => (isBytes(body) ? body : arraysOf(body)));
   const transfer = arrays.flatMap(({ byteLength, buffer }) =>
     byteLength < longBodyBytes ? [] : (buffer as ArrayBuffer),
   );

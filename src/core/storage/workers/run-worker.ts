@@ -1,5 +1,5 @@
 import type { PasswordChecked } from "../../auth/mod.ts";
-import { AssertionError, createHasher, done, type Verified } from "../../base/mod.ts";
+import { AssertionError, createHasher, done, isPromise, type Verified } from "../../base/mod.ts";
 import {
   DamageError,
   FileError,
@@ -51,9 +51,13 @@ const replaceable: readonly WorkerRole[] = ["reader", "passwords", "files", "mod
 /**
  * The entry point of a worker thread. An unexpected error is reported once as `failed`, and the thread then ignores all
  * messages, because it must not write after a failed write. Replaceable threads, such as a reader whose SQLite has
- * crashed, call `end` instead, which by default throws and so ends the thread.
+ * crashed, call `end` instead, which by default throws and so ends the thread. Resolves once the start has ended.
  */
-export function runWorker(scope: WorkerScope, ports: ProgramPorts, end: (error: unknown) => void = raise): void {
+export function runWorker(
+  scope: WorkerScope,
+  ports: ProgramPorts,
+  end: (error: unknown) => void = raise,
+): Promise<void> {
   let hasFailed = false;
   const fail = (reason: string, isDamage: boolean): void => {
     if (!hasFailed) scope.post({ type: "failed", reason, ...(isDamage && { isDamage }) } satisfies FromWorker);
@@ -69,12 +73,12 @@ export function runWorker(scope: WorkerScope, ports: ProgramPorts, end: (error: 
       if (hasFailed) return;
       try {
         const work = receive(message as never);
-        if (work instanceof Promise) work.catch(judge);
+        if (isPromise(work)) work.catch(judge);
       } catch (error) {
         judge(error);
       }
     });
-  programs[scope.role as StorageRole](scope, ports, (message, transfer) => scope.post(message, transfer)).then(
+  return programs[scope.role as StorageRole](scope, ports, (message, transfer) => scope.post(message, transfer)).then(
     (started) => {
       if (started.ok) listen(started.value);
       else fail(started.error, "isDamage" in started);

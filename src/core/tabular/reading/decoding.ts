@@ -1,4 +1,5 @@
 /** The text of a file whose encoding nobody states. */
+import { isError } from "../../base/mod.ts";
 import { type FileBytes, InvalidFileError, type Work } from "./lines.ts";
 
 /** Returns the kind of UTF-16 that a byte order mark or the zeros in Latin text show, or null. */
@@ -45,7 +46,7 @@ export function* guessEncoding(bytes: FileBytes): Work<string> {
     for (const _ of textPieces(bytes, "utf-8", true)) yield;
     return "utf-8";
   } catch (error) {
-    if (!(error instanceof TypeError)) throw error;
+    if (!(isError(error) && error.name === "TypeError")) throw error;
     return "windows-1252";
   }
 }
