@@ -65,6 +65,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left."
           description: The database stops growing before the disk is full. See docs/troubleshooting.md#a-full-disk.
 
+      - alert: QuoliteCertificateExpires
+        expr: quolite_certificate_expiry_seconds < time() + 14 * 24 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of -{{ $labels.flag }} on {{ $labels.instance }} is valid only until {{ $value | humanizeTimestamp }}."
+          description: Replace the file. A node reloads its own certificate, but a new CA certificate requires a restart.
+
       - alert: QuoliteClockWrong
         expr: abs(quolite_clock_seconds - timestamp(quolite_clock_seconds)) > 10
         for: 5m

@@ -28,6 +28,9 @@ export type Garbage = "young" | "all" | "other threads" | "everything";
  */
 export const garbage: { collect(which: Garbage): void } = { collect: () => undefined };
 
+/** Receives the WASM memory of a SQLite instance that has grown, for `/status`. The runtime's adapter installs it in each thread, like `garbage`. */
+export const sqliteSizes: { record(memory: { readonly buffer: ArrayBufferLike }): void } = { record: () => undefined };
+
 /** Functions that drop the caches of this process's nodes. */
 export const cacheOwners = new Set<() => void>();
 

@@ -40,7 +40,16 @@ export {
 } from "./errors.ts";
 export { expandEnv } from "./expand-env.ts";
 export { friendlySize } from "./friendly-size.ts";
-export { cacheOwners, freeBytes, freeIfLong, type Garbage, garbage, hugeBodyBytes, makeRoomFor } from "./garbage.ts";
+export {
+  cacheOwners,
+  freeBytes,
+  freeIfLong,
+  type Garbage,
+  garbage,
+  hugeBodyBytes,
+  makeRoomFor,
+  sqliteSizes,
+} from "./garbage.ts";
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
 export { type LogFields, logFields, logWord, withoutSecrets } from "./log-text.ts";

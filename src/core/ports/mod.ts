@@ -68,6 +68,7 @@ export {
   type WebSocketPeer,
   webSocketRefusal,
 } from "./http-server.ts";
+export { LimitedLog } from "./limited-log.ts";
 export type { Logger } from "./logger.ts";
 export { type DatabaseOutput, databaseCompanions, type Output, type Outputs } from "./outputs.ts";
 export {
@@ -111,6 +112,7 @@ export type { Completed, Terminal, TerminalInput, TerminalOptions } from "./term
 export { type FileReply, startFilesWorker, ThreadFiles } from "./thread-files.ts";
 export { LinkHistory, type TransferTimeout, type TransferWatch, withTransferTimeout } from "./transfer-timeout.ts";
 export type {
+  ThreadUsage,
   WorkerEvents,
   WorkerHandle,
   WorkerMain,

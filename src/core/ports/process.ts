@@ -1,5 +1,6 @@
 import type { Outcome } from "../base/mod.ts";
 import type { Files } from "./files.ts";
+import type { ThreadUsage } from "./workers.ts";
 
 /** One network interface of the machine, for `/status`. */
 export interface NetworkInterface {
@@ -83,10 +84,14 @@ export interface Process {
   /** Sets the receiver of the signals that request a clean stop, or of Windows' equivalents. It may be called several times. */
   onSignal(receive: (signal: "SIGINT" | "SIGTERM") => void): void;
   memory(): { readonly residentBytes: number; readonly heapUsedBytes: number; readonly heapTotalBytes: number };
+  /** Returns the memory of each thread of the process, without waiting for any of them. */
+  threadUsage(): readonly ThreadUsage[];
   /** Returns the CPU time that all threads have used since startup. */
   cpuMs(): number;
   /** Resolves to the certificate authorities that the runtime and the system trust, as PEM. */
   authorities(): Promise<string>;
+  /** Returns when each well-formed certificate in a PEM text expires, in Unix time. */
+  certificateExpiriesMs(pem: string): readonly number[];
   /** Returns UTF-8 bytes as a `Buffer`, which packages for Node require. */
   nodeBuffer(text: string): unknown;
   networkInterfaces(): readonly NetworkInterface[];

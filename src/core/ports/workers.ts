@@ -1,6 +1,16 @@
 /** The worker that a thread runs. `storage/workers` starts it, except that `server/serving` starts its own. */
 export type WorkerRole = "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts" | "serving";
 
+/** The memory of one thread. */
+export interface ThreadUsage {
+  readonly role: WorkerRole | "main";
+  /** The JavaScript heap in use, as of `heapAgeMs` ago. */
+  readonly heapBytes: number;
+  readonly heapAgeMs: number;
+  /** The current size of each SQLite instance's WASM memory. */
+  readonly sqliteBytes: readonly number[];
+}
+
 export interface WorkerHandle {
   /** Sends a structured-cloneable message. The buffers in `transfer` are moved, not copied. */
   post(message: unknown, transfer?: readonly ArrayBuffer[]): void;

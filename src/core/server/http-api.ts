@@ -176,7 +176,14 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
     const server = threads ?? (await serveOnMain(options, app, settings, https));
     if (started?.ok === false)
       options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${started.error}`);
-    secured?.watch((renewed) => server.renewTls(renewed));
+    const { certificates } = options.monitoring;
+    if (https !== null) certificates.use("http", https.tls);
+    secured?.watch((renewed) => {
+      const accepted = (): void => certificates.use("http", renewed);
+      if (threads !== null) return threads.renewTls(renewed, accepted);
+      server.renewTls(renewed);
+      accepted();
+    });
     return done({
       server,
       threads,

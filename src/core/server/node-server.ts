@@ -502,7 +502,12 @@ export class NodeServer {
         log,
       },
     });
-    security.watch((renewed) => network.secure(renewed));
+    const { certificates } = this.#monitoring;
+    if (security.tls !== null) certificates.use("node", security.tls);
+    security.watch((renewed) => {
+      network.secure(renewed);
+      certificates.use("node", renewed);
+    });
     return network;
   }
 

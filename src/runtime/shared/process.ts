@@ -7,6 +7,9 @@ import { dirInUse, goName, interfacesOf, openFilesMax, type Process, programName
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { sleep } from "./clock.ts";
 import { files } from "./files.ts";
+import { certificateExpiriesMs } from "./pem.ts";
+import { processMemory } from "./thread-memory.ts";
+import { threadUsage } from "./threads.ts";
 
 /** What only the runtime knows about the process, and the members that it has to replace. */
 export interface ProcessQuirks extends Partial<Process> {
@@ -60,7 +63,9 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1000;
     },
-    memory,
+    memory: processMemory,
+    threadUsage,
+    certificateExpiriesMs,
     async authorities() {
       const { getCACertificates } = process.getBuiltinModule("node:tls");
       return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n");
@@ -71,18 +76,6 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     exit: (code) => process.exit(code),
     ...quirks,
   };
-}
-
-function memory(): ReturnType<Process["memory"]> {
-  try {
-    const { rss, heapUsed, heapTotal } = process.memoryUsage();
-    return { residentBytes: rss, heapUsedBytes: heapUsed, heapTotalBytes: heapTotal };
-  } catch {
-    // On Linux, Node needs /proc for that call. The peak stands in for the current size.
-    const heap = process.getBuiltinModule("node:v8").getHeapStatistics();
-    const residentBytes = process.resourceUsage().maxRSS * 1024;
-    return { residentBytes, heapUsedBytes: heap.used_heap_size, heapTotalBytes: heap.total_heap_size };
-  }
 }
 
 /**

@@ -1,6 +1,15 @@
 import process from "node:process";
 import { type Garbage, garbage } from "../../core/base/mod.ts";
-import type { WorkerEvents, WorkerHandle, WorkerMain, WorkerRole, WorkerScope, Workers } from "../../core/ports/mod.ts";
+import type {
+  ThreadUsage,
+  WorkerEvents,
+  WorkerHandle,
+  WorkerMain,
+  WorkerRole,
+  WorkerScope,
+  Workers,
+} from "../../core/ports/mod.ts";
+import { createMemoryCells, type MemoryCells, MemoryMeter, usageIn } from "./thread-memory.ts";
 
 /** The first message to a thread that is started before its role is known. */
 const prepareMessage = "prepare";
@@ -32,8 +41,21 @@ const withoutServing: StartThread = () => {
   throw new Error("a program that is bundled into one file has no serving threads");
 };
 
+/** The current thread's meter. Null until the thread has created its ports, or has been given its role. */
+let meter: MemoryMeter | null = null;
+/** The threads that have begun and not yet ended, by their cells. */
+const measured = new Map<MemoryCells, WorkerRole>();
+
+/** See `Process.threadUsage`. */
+export function threadUsage(): ThreadUsage[] {
+  meter?.measureHeap();
+  const workers = Array.from(measured, ([cells, role]) => usageIn(cells, role));
+  return [meter && usageIn(meter.cells, "main"), ...workers].filter((usage) => usage !== null);
+}
+
 /** Returns the port `Workers`. Serving threads have their own entry point. */
 export function createWorkers(startThread: StartThread, startServing = withoutServing): RuntimeWorkers {
+  meter ??= new MemoryMeter(createMemoryCells());
   let prepared: WorkerThread | null = null;
   return {
     prepare() {
@@ -81,6 +103,7 @@ export const moduleUrlOf = (source: URL | string): URL =>
 
 class WorkerThread implements WorkerHandle {
   readonly #thread: Thread;
+  readonly #cells = createMemoryCells();
   #events: WorkerEvents | null = null;
   #error: string | null = null;
   #terminated = false;
@@ -103,7 +126,10 @@ class WorkerThread implements WorkerHandle {
     this.#events = events;
     // `exit` must not be called before `start` has returned.
     if (this.#ended) Promise.resolve().then(() => events.exit(this.#error));
-    else this.post({ role, data });
+    else {
+      measured.set(this.#cells, role);
+      this.post({ role, data, cells: this.#cells });
+    }
   }
 
   post(message: unknown, transfer: readonly ArrayBuffer[] = []): void {
@@ -119,6 +145,7 @@ class WorkerThread implements WorkerHandle {
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
+    measured.delete(this.#cells);
     running.delete(this.#thread);
     if (!this.#terminated) this.#error ??= "ended by itself";
     this.#events?.exit(this.#error);
@@ -138,6 +165,7 @@ export class Inbox {
   }
 
   deliver(message: unknown): void {
+    meter?.measureHeapSoon();
     if (message === collectMessages["other threads"]) garbage.collect("all");
     else if (message === collectMessages.everything) garbage.collect("everything");
     else this.#deliver(message);
@@ -150,7 +178,9 @@ export class Inbox {
     }
     const early: unknown[] = [];
     this.#deliver = (later) => early.push(later);
-    const { role, data } = message as Pick<WorkerScope, "role" | "data">;
+    const { role, data, cells } = message as Pick<WorkerScope, "role" | "data"> & { readonly cells: MemoryCells };
+    meter = new MemoryMeter(cells);
+    meter.measureHeap();
     const onMessage: WorkerScope["onMessage"] = (receive) => {
       this.#deliver = receive;
       for (const waiting of early.splice(0)) receive(waiting);

@@ -2,6 +2,7 @@ import process from "node:process";
 import type { ConnectionOptions, SecureContext, SecureContextOptions, Server, TLSSocket } from "node:tls";
 import type { ClientTls, PeerCertificate, ServerTls } from "../../core/ports/mod.ts";
 import { addressText, nameMismatchMessage, tlsMessage } from "./network-errors.ts";
+import { certificatesIn } from "./pem.ts";
 import { net, type SocketQuirks, tcpOptions } from "./sockets.ts";
 
 const usualHandshakeTimeoutMs = 10_000;
@@ -35,9 +36,6 @@ function contextOptions(
   if (hasPair) checkKeyPair(quirks, cert, key);
   return { ...(hasPair && { cert, key }), minVersion: "TLSv1.2", ...(ca && { ca }) };
 }
-
-const certificatesIn = (pem: string): string[] =>
-  pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 
 /** Returns the other side's certificate, or null if it has none or the socket has no TLS. */
 export function certificateOf(socket: object | null): PeerCertificate | null {

@@ -12,7 +12,9 @@ test("docs/reference/metrics.md lists every metric of /metrics, and the Grafana 
   const plan = join(workspace(), "backup.json");
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "1h", sub: { dir: workspace(), name: "db.gz" } }));
   const backups = ["-replicate", `file://${workspace()}`, "-auto-backup", plan];
-  const { url } = await startNode("node", undefined, [...backups, "-cdc-config", "stdout"]);
+  const certificate = join(import.meta.dirname, "../../fixtures/tls/node");
+  const tls = ["-node-cert", `${certificate}.pem`, "-node-key", `${certificate}-key.pem`];
+  const { url } = await startNode("node", undefined, [...backups, ...tls, "-cdc-config", "stdout"]);
   await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
   await eventually(async () => expect(await (await fetch(`${url}/metrics`)).text()).toContain("shipping_lag_entries"));
   const text = await (await fetch(`${url}/metrics`)).text();

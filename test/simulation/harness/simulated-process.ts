@@ -270,6 +270,8 @@ export class SimulatedProcess {
       memory: () => ({ residentBytes: Math.floor(this.#sim.nowMs) * 1e5, heapUsedBytes: 0, heapTotalBytes: 0 }),
       cpuMs: () => Math.floor(this.#sim.nowMs / 5_000) * 100,
       authorities: async () => "",
+      certificateExpiriesMs: () => [],
+      threadUsage: () => [],
       nodeBuffer: (text) => text,
       networkInterfaces: () => [],
       loadWasm: async () => this.#wasm,

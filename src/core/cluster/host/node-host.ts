@@ -4,7 +4,14 @@ import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../.
 import { type EntryId, eraOf, type Message, type PreVote } from "../../consensus/raft/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
-import { type Logger, privateBytes, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
+import {
+  LimitedLog,
+  type Logger,
+  privateBytes,
+  type RuntimePorts,
+  randomInteger,
+  type Workers,
+} from "../../ports/mod.ts";
 import {
   LongWrites,
   PendingCommits,
@@ -115,6 +122,7 @@ export class NodeHost implements RequestContext {
   readonly copy: LocalCopy;
   readonly network: Network;
   readonly #replication: Replication;
+  readonly #quotaLog: LimitedLog;
   readonly #options: NodeHostOptions;
   readonly #identity: Identity;
   readonly #ports: NodeHostOptions["ports"];
@@ -142,6 +150,7 @@ export class NodeHost implements RequestContext {
     const { config, ports, sizes } = options;
     const { segmentBytes, keptBytesMax } = sizes;
     this.#options = options;
+    this.#quotaLog = new LimitedLog("quotas", options.log, options.ports.timers);
     this.#identity = identity;
     this.network = options.network;
     this.cluster = new ClusterState(identity.id, identity.configuration, config.hub !== null);
@@ -579,6 +588,7 @@ export class NodeHost implements RequestContext {
       "want-checkpoint": () => this.dispatch({ type: "checkpoint", request: null }),
       slow: (report) => this.#reported(report),
       statements: (report) => this.#reported(report),
+      quota: (report) => this.#reported(report),
       failed: ({ reason, isDamage }) => this.#lifeCycle.fail(reason, "internal", isDamage),
       stopped: () => this.#lifeCycle.close(),
     };
@@ -586,7 +596,16 @@ export class NodeHost implements RequestContext {
 
   #reported(report: StatementReport): void {
     if (report.type === "slow") this.#options.log.log("slow-query", report.text);
+    else if (report.type === "quota") this.#quotaReached(report.database, report.bytesMax);
     else this.statements.add(report.rows);
+  }
+
+  #quotaReached(database: string, bytesMax: number): void {
+    const cure = "delete rows or raise its bytes_max";
+    this.#quotaLog.add(
+      database,
+      `database ${database} has reached its quota of ${bytesMax} bytes, so a write failed; ${cure}`,
+    );
   }
 
   #backgroundHandlers(): StorageThreadsEvents["fromBackground"] {

@@ -4,14 +4,20 @@ import { StopSwitch } from "../../base/streams/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { GuestConnection, type GuestPorts, type IncomingCall, type OutgoingReply } from "../../peers/transport/mod.ts";
 import type { CallName, GuestHello, GuestRefusal } from "../../peers/wire/mod.ts";
-import { type Entropy, type Logger, type PeerSocket, type PeerSocketEvents, randomHex } from "../../ports/mod.ts";
+import {
+  type Entropy,
+  LimitedLog,
+  type Logger,
+  type PeerSocket,
+  type PeerSocketEvents,
+  randomHex,
+} from "../../ports/mod.ts";
 import type { GuestCounts, GuestRow, LocalGuests } from "../../service/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
 import { decideAdmission, isTokenSecret, judgeToken, notCurrent } from "./admission.ts";
 import { type Guest, GuestProgress } from "./guest.ts";
 import { type CallContext, GuestCalls, leaderShares } from "./guest-calls.ts";
 import { GuestFeed, notNow } from "./guest-feed.ts";
-import { GuestLog } from "./guest-log.ts";
 import { GuestMemory } from "./guest-memory.ts";
 
 const guestsMax = 2_000;
@@ -43,8 +49,8 @@ export class Guests implements LocalGuests {
   readonly #options: GuestsOptions;
   readonly #memory: GuestMemory;
   readonly #admitted = new Map<GuestConnection, Guest>();
-  readonly #connectionLog: GuestLog;
-  readonly #refusalLog: GuestLog;
+  readonly #connectionLog: LimitedLog;
+  readonly #refusalLog: LimitedLog;
   #refusals = 0;
   /** Null until the first guest is admitted. */
   #context: CallContext | null = null;
@@ -52,8 +58,8 @@ export class Guests implements LocalGuests {
   constructor(services: HubServices, options: GuestsOptions) {
     this.#services = services;
     this.#options = options;
-    this.#connectionLog = new GuestLog("connections", options.log, options.ports.timers);
-    this.#refusalLog = new GuestLog("refusals", options.log, options.ports.timers);
+    this.#connectionLog = new LimitedLog("connections", options.log, options.ports.timers);
+    this.#refusalLog = new LimitedLog("refusals", options.log, options.ports.timers);
     const bytesMax = memoryShare(options.config.memoryBytesMax, memoryBytes.most, memoryBytes.least);
     this.#memory = new GuestMemory(bytesMax, () => this.#context?.feed.wake());
   }

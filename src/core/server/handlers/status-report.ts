@@ -71,6 +71,7 @@ export function statusReport(
       version: build.version,
     },
     http: httpReport(sources),
+    memory: memoryReport(sources.process),
     node: nodeReport(sources),
     os: osReport(sources.process),
     runtime: runtimeReport(sources.process),
@@ -98,6 +99,18 @@ export function statusReport(
             ...(databases !== null && { databases }),
           },
         }),
+  };
+}
+
+function memoryReport(system: Process): PlainObject {
+  return {
+    resident_bytes: system.memory().residentBytes,
+    threads: system.threadUsage().map(({ role, heapBytes, heapAgeMs, sqliteBytes }) => ({
+      role: role === "engine" ? "writer" : role,
+      heap_bytes: heapBytes,
+      heap_age_ms: heapAgeMs,
+      sqlite_bytes: sqliteBytes,
+    })),
   };
 }
 

@@ -4,6 +4,7 @@ import type { Config } from "../../config/mod.ts";
 import { createMetrics, type Histogram, type Metrics, Registry, secondsBounds } from "../../metrics/mod.ts";
 import type { Clock, Logger, Process, RuntimePorts, Timers } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
+import { CertificateExpiry } from "./certificate-expiry.ts";
 import { addNodeGauges } from "./node-gauges.ts";
 import { OtlpPush } from "./otlp-push.ts";
 
@@ -70,6 +71,7 @@ function addProcessGauges(registry: Registry, system: Process, startedMs: number
 export class Monitoring {
   readonly metrics: Metrics = createMetrics();
   readonly registry = new Registry();
+  readonly certificates: CertificateExpiry;
   /** Adds the counts of other threads to the metrics. */
   collect: () => Promise<void> = () => Promise.resolve();
   readonly #ports: RuntimePorts;
@@ -82,6 +84,7 @@ export class Monitoring {
     const { otlp } = config;
     this.#ports = ports;
     this.#host = host;
+    this.certificates = new CertificateExpiry(registry, ports, log);
     addProcessGauges(registry, ports.process, startedMs);
     registry.gauge("quolite_clock_seconds", "The node's clock, in Unix time", () => ports.clock.nowMs() / 1000);
     addNodeGauges(registry, metrics, host, raftSettings(config, config.nodeId).tickMs);

@@ -133,10 +133,11 @@ export class ServingThreads implements HttpServer, OtherReaders {
   }
 
   /** Unlike other servers, this logs a mismatched key instead of throwing, because only the threads can detect it. */
-  renewTls(tls: ServerTls): void {
+  renewTls(tls: ServerTls, onAccepted?: () => void): void {
     const renew = async (): Promise<void> => {
       await Promise.all([...this.#threads.values()].map(({ link }) => link.call("renewTls", tls)));
       this.#listen = { ...this.#listen, tls };
+      onAccepted?.();
     };
     this.#listening = this.#listening
       .then(renew)

@@ -1,4 +1,4 @@
-import { garbage } from "../../base/mod.ts";
+import { garbage, sqliteSizes } from "../../base/mod.ts";
 import type { ScanCaches } from "./scan-cache.ts";
 import type { SharedMemory } from "./shared-memory.ts";
 
@@ -78,6 +78,7 @@ export class WasmMemory {
     }
     try {
       memory.grow(pages);
+      sqliteSizes.record(memory);
       return true;
     } catch {
       return false;

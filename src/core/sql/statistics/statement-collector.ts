@@ -36,7 +36,9 @@ const retractableMax = 4096;
 /** A line of the slow query log, or sums for the node's table. */
 export type StatementReport =
   | { readonly type: "slow"; readonly text: string }
-  | { readonly type: "statements"; readonly rows: readonly StatementRow[] };
+  | { readonly type: "statements"; readonly rows: readonly StatementRow[] }
+  /** A named database's quota has refused a write. */
+  | { readonly type: "quota"; readonly database: string; readonly bytesMax: number };
 
 /** The measurements of one run of a statement. */
 export interface StatementRun {

@@ -109,7 +109,7 @@ export class DatabasePages implements TransactionStore {
 
   /** Also zeroes the unused bytes in `bytes`. */
   writePage(pgno: number, bytes: Uint8Array): boolean {
-    if (pgno > this.#pagesMax) return false;
+    if (pgno > this.#pagesMax) return this.refusePage();
     this.#isOutdated = true;
     // SQLite writes page 1 in each transaction.
     if (pgno === 1 && equalBytes(bytes, this.#firstPage)) return true;
@@ -122,6 +122,13 @@ export class DatabasePages implements TransactionStore {
     if (layers.length > 2) layeredWrites.set(id, (layeredWrites.get(id) ?? 0) + 1);
     this.pageCount = Math.max(this.pageCount, pgno);
     return true;
+  }
+
+  /** Reports a write beyond `pagesMax`, and returns the result for `writePage`. */
+  refusePage(): false {
+    const { name, limits } = this.#database;
+    if (name !== undefined) this.#rows.quotaReached?.(name, limits.bytesMax ?? pgnoMax * this.pageSize);
+    return false;
   }
 
   /** Zeroes the old content of pages that the last transaction turned into freelist trunks. The transaction must have ended. */

@@ -38,6 +38,8 @@ const noSettings = { limits: {}, identity: databaseIdentity(0) };
 /** An entry of `sqlite_databases`. Only valid for one transaction, because copies and sweeps change a database's ID. */
 export interface StoredDatabase {
   readonly id: number;
+  /** Absent unless the database was found by its name. */
+  readonly name?: string;
   /** `id`, followed by the chain of bases that supply the pages it lacks. Page 1 is always its own. */
   readonly layers: readonly number[];
   readonly limits: DatabaseLimits;
@@ -60,6 +62,8 @@ type Value = number | string | Uint8Array | null;
  */
 export class DatabaseRows {
   readonly connection: SqlConnection;
+  /** Called when a database's quota refuses a page. */
+  readonly quotaReached: ((database: string, bytesMax: number) => void) | undefined;
   /** True while the transaction is about to be rolled back. Pages are not written then. */
   isDiscarding = false;
   /** True once the whole default database has been scrubbed. Writes by another node cause a new connection, which resets this. */
@@ -78,8 +82,13 @@ export class DatabaseRows {
   #findersStamp: number | null = null;
 
   /** `snapshot` is the store of a read-only connection, and enables `readDirectly`. */
-  constructor(connection: SqlConnection, snapshot: SnapshotStore | null = null) {
+  constructor(
+    connection: SqlConnection,
+    snapshot: SnapshotStore | null = null,
+    quotaReached?: DatabaseRows["quotaReached"],
+  ) {
     this.connection = connection;
+    this.quotaReached = quotaReached;
     this.#snapshot = snapshot;
   }
 
@@ -94,7 +103,7 @@ export class DatabaseRows {
     if (!found.ok || found.value === null) return null;
     const { id, base, settings } = found.value;
     const { limits, identity } = settings;
-    return (wanted ?? identity) === identity ? { id, layers: this.layersOf(id, base), limits, identity } : null;
+    return (wanted ?? identity) === identity ? { id, name, layers: this.layersOf(id, base), limits, identity } : null;
   }
 
   /** Whether one of quolite's tables exists. Avoids `pragma_table_info`, which a client could hide with a table of that name. */

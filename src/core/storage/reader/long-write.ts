@@ -151,7 +151,7 @@ export class LongWrite {
     const first = sqlite.openReader(snapshot, common);
     opened.push(first);
     first.run("BEGIN");
-    const stored = new DatabaseRows(first);
+    const stored = new DatabaseRows(first, null, parts.quotaReached);
     const below = pagesOf(stored, name, options.identity);
     if (below === null) return null;
     this.#pending = new PendingPages(parts.files, this.#path, below.pageSize, sizes.temporaryBytes, sizes);

@@ -94,7 +94,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
   }
 
   override writePage(pgno: number, bytes: Uint8Array): boolean {
-    return pgno <= this.pagesMax && super.writePage(pgno, bytes);
+    return pgno <= this.pagesMax ? super.writePage(pgno, bytes) : this.#below.refusePage();
   }
 
   /** Returns the read and write sets since `restart`. */

@@ -186,7 +186,11 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
       const hasScanCache = this.#options.hasScanCache === true && (this.#scanning?.connection.isAborted ?? true);
       const first = open(pages, { hasScanCache });
       // Direct reads would bypass `onPageRead`, by which the main thread keeps its deadline.
-      const rows = new DatabaseRows(first.connection, this.#options.onPageRead === undefined ? pages : null);
+      const rows = new DatabaseRows(
+        first.connection,
+        this.#options.onPageRead === undefined ? pages : null,
+        parts.quotaReached,
+      );
       const named = new NamedConnection(rows, open, this.#schemas);
       const opened = { ...first, limits: {}, pages, named, generation: this.#generation };
       if (hasScanCache) this.#scanning = opened;

@@ -47,6 +47,8 @@ export interface DirPorts extends Pick<RuntimePorts, "files" | "clock" | "entrop
   readonly hasher: Hasher;
   /** Measures the thread's statements. Absent where no client's statements run. */
   readonly collector?: StatementCollector;
+  /** Reports that a named database's quota has refused a write. */
+  readonly quotaReached?: (database: string, bytesMax: number) => void;
 }
 
 /** The ports of a worker that runs SQLite and posts `Message`s. The worker gets them in one object with its start data. */

@@ -132,9 +132,13 @@ function collectorOf({ slowMs }: StatementSettings, ports: ProgramPorts, post: P
   return new StatementCollector(ports, (rows) => post({ type: "statements", rows }), slowLog);
 }
 
+const quotaPort = (post: (message: FromEngine) => void): Pick<DirPorts, "quotaReached"> => ({
+  quotaReached: (database, bytesMax) => post({ type: "quota", database, bytesMax }),
+});
+
 async function startEngine(scope: WorkerScope, own: ProgramPorts, post: Post): Promise<Verified<Receive>> {
   const data = scope.data as EngineData;
-  const ports = { ...own, files: countCalls(own.files, data.diskCalls) };
+  const ports = { ...own, ...quotaPort(post), files: countCalls(own.files, data.diskCalls) };
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).writer;
   const loading = loadSqlite();
   // Avoids an unhandled rejection until the promise is awaited below.
@@ -151,7 +155,15 @@ async function startReader(scope: WorkerScope, ports: ProgramPorts, post: Post):
   const data = scope.data as ReaderData;
   const load = sqliteLoaders(data, ports, scriptPlace(scope, data.calls));
   const [sqlite, hasher, { ReaderWorker }] = await Promise.all([load.reader(), createHasher(), importReaderWorker()]);
-  const parts = { ...ports, ...data, hasher, loadSqlite: load.reader, loadWriter: load.writer, post };
+  const parts = {
+    ...ports,
+    ...data,
+    ...quotaPort(post),
+    hasher,
+    loadSqlite: load.reader,
+    loadWriter: load.writer,
+    post,
+  };
   const worker = new ReaderWorker(sqlite, { ...parts, collector: collectorOf(data, ports, post) });
   return done((message) => worker.receive(message));
 }
@@ -193,6 +205,7 @@ export async function loadInlineWriter(
   const [hasher, { InlineWriter }] = await Promise.all([createHasher(), importInlineWriter()]);
   return new InlineWriter({
     ...ports,
+    ...quotaPort(post),
     ...data,
     files: await pinDirectory(ports.files, data),
     hasher,

@@ -162,7 +162,7 @@ export class Writer {
     const nested = observer?.nested() ?? null;
     const shared = { ...this.#options, ...(nested && { observer: nested }), isShared: true };
     const named = new NamedConnection(
-      new DatabaseRows(first.connection),
+      new DatabaseRows(first.connection, null, this.#parts.quotaReached),
       (pages, own) => running(this.#sqlite.openSession(pages, { ...shared, ...own })),
       new SchemaCache(this.#sqlite),
     );

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { GuestLog } from "../../../../src/core/server/guests/guest-log.ts";
+import { LimitedLog } from "../../../src/core/ports/limited-log.ts";
 
 test("the log limits each source and the total, counts what it omits, and hides secrets", () => {
   const lines: string[] = [];
@@ -8,7 +8,7 @@ test("the log limits each source and the total, counts what it omits, and hides 
     due.push(run);
     return () => {};
   };
-  const log = new GuestLog("connections", { log: (_, line) => lines.push(line) }, { after });
+  const log = new LimitedLog("connections", { log: (_, line) => lines.push(line) }, { after });
   for (let tries = 0; tries < 1000; tries++) log.add("loop", "connected");
   expect(lines).toHaveLength(8);
   for (let device = 0; device < 1000; device++) log.add(`till-${device}`, "connected");
