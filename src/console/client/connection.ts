@@ -1,6 +1,15 @@
 /** Requests to the page's node, or to another member once that node is gone. */
 import { signal } from "@preact/signals";
-import { backoffMs, KeySlots, nextNode, sendIdempotent, withDatabase } from "../../core/client/protocol/mod.ts";
+import {
+  attemptOfResponse,
+  backoffMs,
+  explainedText,
+  KeySlots,
+  type NodeResponse,
+  nextNode,
+  sendIdempotent,
+  withDatabase,
+} from "../../core/client/protocol/mod.ts";
 import type { BodyStatement } from "../../core/sql/words/mod.ts";
 import { parseExact } from "../../core/tabular/writing/mod.ts";
 import { trackedFetch } from "./link-activity.ts";
@@ -58,10 +67,13 @@ export function setSpares(urls: readonly string[]): void {
 /** An answer with an error status. */
 export class Refusal extends Error {
   readonly status: number;
+  readonly response: NodeResponse;
 
-  constructor(status: number, text: string) {
+  constructor(response: NodeResponse, text = response.text) {
+    const { status } = response;
     super(text.trim() || `The node answered with status ${status}.`);
     this.status = status;
+    this.response = response;
   }
 }
 
@@ -81,6 +93,12 @@ interface Request {
   readonly accept?: string;
   readonly signal?: AbortSignal | undefined;
 }
+
+const textResponse = async (response: Response): Promise<NodeResponse> => ({
+  status: response.status,
+  headers: response.headers,
+  text: await response.text(),
+});
 
 function leave(url: string): void {
   if (apiUrl.peek() !== url) return;
@@ -107,8 +125,9 @@ export async function send<T>(path: string, request: Request, read: (response: R
     });
     isLost.value = false;
     if (response.status === 401) wasDenied.value = true;
-    if (!response.ok) throw new Refusal(response.status, await response.text());
-    return await read(response);
+    if (response.ok) return await read(response);
+    const refusal = await textResponse(response);
+    throw new Refusal(refusal, method === "GET" || path.startsWith("db/query") ? refusal.text : explainedText(refusal));
   } catch (error) {
     const isSilence = error instanceof TypeError || (error instanceof DOMException && error.name === "TimeoutError");
     if (!isSilence) throw error;
@@ -125,6 +144,9 @@ export const pause = (delayMs: number): Promise<void> => new Promise((resolve) =
 
 const retryTimeoutMs = 15_000;
 
+const isTransient = ({ status, response }: Refusal): boolean =>
+  status === 408 || attemptOfResponse(response).type !== "refused";
+
 /** Sends a request that does no harm twice. Repeats it while nodes are away or have no leader. */
 export async function sendWithRetries<T>(path: string, request: Request = {}): Promise<T> {
   const isRead = /^db\/(?:query|tables)\b/.test(path);
@@ -137,7 +159,7 @@ export async function sendWithRetries<T>(path: string, request: Request = {}): P
     } catch (error) {
       // The page says why the read waits, so it need not give up.
       if (isRead && lacksMajority.peek()) endMs = performance.now() + retryTimeoutMs;
-      const mayPass = error instanceof NoResponse || (error instanceof Refusal && [408, 503].includes(error.status));
+      const mayPass = error instanceof NoResponse || (error instanceof Refusal && isTransient(error));
       if (!mayPass || performance.now() > endMs) throw error;
     }
     await pause(backoffMs(rounds));
@@ -157,23 +179,29 @@ export async function sendStatements<T>(
   stop?: AbortSignal,
 ): Promise<T> {
   const json = JSON.stringify(statements);
-  let endMs: number | undefined;
-  const response = await sendIdempotent(slots, json, {
+  const end = await sendIdempotent<NodeResponse>(slots, json, {
+    nodeCount: new Set([homeUrl, ...spareUrls]).size,
+    retryMs: retryTimeoutMs,
+    node: () => apiUrl.peek(),
+    monotonicMs: () => performance.now(),
+    isClosed: () => false,
     post(body) {
       const signal = body === json ? stop : AbortSignal.any([leaving.signal, stop ?? leaving.signal]);
-      const read = async (answer: Response) => ({ status: 200, text: await answer.text() });
-      return send(path, { body: JSON.parse(body), signal }, read).catch((error) => {
-        if (error instanceof Refusal) return { status: error.status, text: error.message };
-        return error instanceof NoResponse ? null : Promise.reject(error);
+      return send(path, { body: JSON.parse(body), signal }, textResponse).catch((error) => {
+        if (error instanceof Refusal) return error.response;
+        if (error instanceof NoResponse) return { type: "lost", reason: error.message } as const;
+        throw error;
       });
     },
-    async prepareRetry(rounds) {
-      endMs ??= performance.now() + retryTimeoutMs;
-      await pause(backoffMs(rounds));
-      return performance.now() < endMs;
-    },
+    prepareRetry: (rounds) => pause(backoffMs(rounds)),
   });
-  if (response === null) throw new NoResponse();
-  if (response.status !== 200) throw new Refusal(response.status, response.text);
-  return parseExact<T>(response.text);
+  switch (end.type) {
+    case "unknown":
+      throw new NoResponse();
+    case "unavailable":
+      throw new Error("The node does not answer, so nothing was changed.");
+    case "response":
+      if (end.response.status !== 200) throw new Refusal(end.response);
+      return parseExact<T>(end.response.text);
+  }
 }

@@ -48,7 +48,3 @@ export const messageOf = (error: unknown): string => (isError(error) ? error.mes
 /** Returns the `code` of an error from the system or a package, or an empty string. */
 export const codeOf = (error: unknown): string =>
   isError(error) && "code" in error && typeof error.code === "string" ? error.code : "";
-
-/** Converts an error message for libSQL's clients into the plain SQLite message that rqlite's clients expect. */
-export const plainMessage = ({ message }: { readonly message: string }): string =>
-  message.replace(/^SQLite error: |^SQL input error: (.*) \(at offset \d+\)$/s, "$1");

@@ -33,7 +33,6 @@ export {
   failed,
   messageOf,
   type Outcome,
-  plainMessage,
   present,
   unreachable,
   type Verified,
@@ -60,7 +59,7 @@ export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "./paths.ts";
 export { Prng } from "./prng.ts";
 export * as protocolTexts from "./protocol/mod.ts";
-export { waitingPrefix } from "./protocol/mod.ts";
+export { plainMessage, waitingPrefix } from "./protocol/mod.ts";
 export { isArrayBuffer, isBytes, isDate, isError, isPromise } from "./realms.ts";
 export { resultLimitMax } from "./result-limit.ts";
 export { slowestLinkBytesPerMs } from "./slowest-link.ts";

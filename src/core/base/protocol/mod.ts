@@ -39,4 +39,9 @@ export function lacksLeader(message: string): boolean {
   if (message.startsWith(unverifiedLeader)) return !message.includes(";");
   return [notLeader, noLeader, notOpen, stopping, enqueueTimeout].includes(message.trimEnd());
 }
+
+/** Converts an error message for libSQL's clients into the plain SQLite message that rqlite's clients expect. */
+export const plainMessage = ({ message }: { readonly message: string }): string =>
+  message.replace(/^SQLite error: |^SQL input error: (.*) \(at offset \d+\)$/s, "$1");
+
 export { heartbeats } from "./heartbeats.ts";

@@ -1,10 +1,11 @@
 import { basicHeader } from "../../auth/mod.ts";
 import { protocolTexts } from "../../base/mod.ts";
 import {
-  type Attempts,
   backoffMs,
+  type Channel,
   isHarmlessPragma,
   KeySlots,
+  type NodeResponse,
   nextNode,
   retryMs,
   sendIdempotent,
@@ -125,37 +126,42 @@ export class ApiClient {
   }
 
   /** Sends statements through `ask` with an idempotency key, and retries them on the next hosts. Throws NoResponseError. */
-  async sendStatements<R extends { readonly status: number; readonly text: string }>(
+  async sendStatements<R extends NodeResponse>(
     statements: readonly string[],
     ask: (body: string, isRetried: boolean) => Promise<R>,
   ): Promise<R> {
-    const [{ clock, timers }, { hosts }] = [this.#ports, this.#settings];
+    const { clock, timers } = this.#ports;
+    const { hosts } = this.#settings;
     const keyless = statementsBody(statements);
     const onlyReads = statements.every(isRead);
-    let endMs: number | undefined;
-    let reason = "no leader has answered";
-    const attempts: Attempts<R> = {
-      post: (body, mayHaveRun) =>
+    let hasRetried = false;
+    let isClosed = false;
+    const channel: Channel<R> = {
+      nodeCount: hosts.length,
+      retryMs,
+      node: () => this.host,
+      monotonicMs: () => clock.monotonicMs(),
+      isClosed: () => isClosed,
+      post: (body) =>
         ask(body, hosts.length > 1 && (onlyReads || body !== keyless)).catch((error) => {
+          if (!(hasRetried || uncertainErrors.includes(error.cause))) throw error;
           // With one host, a retry would only defeat the user's time limit.
-          const isFinal = error.cause === "aborted" || (error.cause === "timeout" && hosts.length === 1);
-          if (isFinal || !(mayHaveRun || uncertainErrors.includes(error.cause))) throw error;
-          reason = error.message.replace(unknownEnding, "");
-          return null;
+          isClosed = error.cause === "aborted" || (error.cause === "timeout" && hosts.length === 1);
+          return { type: error.cause === "unreachable" ? "unsent" : "lost", reason: error.message };
         }),
       prepareRetry: async (rounds) => {
-        endMs ??= clock.monotonicMs() + retryMs;
+        hasRetried = true;
         this.#current = nextNode([...hosts.keys()], this.#current);
         this.#running = new AbortController();
         const { signal } = this.#running;
         await delay(timers, backoffMs(rounds), signal);
         this.#running = null;
-        return !signal.aborted && clock.monotonicMs() < endMs;
+        isClosed = signal.aborted;
       },
     };
-    const response = await sendIdempotent(this.slots, keyless, attempts, onlyReads);
-    if (response === null) throw new NoResponseError(reason + unknownEnding);
-    return response;
+    const end = await sendIdempotent(this.slots, keyless, channel, onlyReads);
+    if (end.type === "response") return end.response;
+    throw new NoResponseError(end.reason.replace(unknownEnding, "") + (end.type === "unknown" ? unknownEnding : ""));
   }
 
   async #ask(request: ApiRequest): Promise<HttpClientResponse> {
@@ -175,7 +181,7 @@ export class ApiClient {
       }
     }
     this.#ports.log("none of the available hosts are responsive; name a running node with -H and -p, or start one");
-    throw new NoResponseError("no host available to perform the request");
+    throw new NoResponseError("no host available to perform the request", { cause: "unreachable" });
   }
 
   /** Sends the request, also to where a 301 points. */

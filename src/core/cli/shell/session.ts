@@ -1,3 +1,4 @@
+import { explainedText } from "../../client/protocol/mod.ts";
 import {
   type Files,
   type HttpClientResponse,
@@ -228,9 +229,11 @@ export class Session {
     this.outputName = path;
   }
 
-  /** Throws NoResponseError. */
-  ask(request: ApiRequest): Promise<ApiResponse> {
-    return this.client.send(request, readAnswer);
+  /** Sends a request without retries. Throws NoResponseError. */
+  async ask(request: ApiRequest): Promise<ApiResponse> {
+    const answer = await this.client.send(request, readAnswer);
+    const isRead = request.method === "GET" || request.path.startsWith("db/query");
+    return isRead ? answer : { ...answer, text: explainedText(answer) };
   }
 
   /** Runs statements and returns their results. Throws CommandError and NoResponseError. */
@@ -251,11 +254,19 @@ export class Session {
     const type = isLoad ? "text/plain" : "application/json";
     const post = (route: string): Promise<ApiResponse> => {
       const path = `db/${route}${query}`;
-      const ask = (body: string, isRetried = false): Promise<ApiResponse> =>
-        this.ask({ method: "POST", path, type, body: new TextEncoder().encode(body), isUnlimited: isLoad, isRetried });
+      const requestOf = (body: string, isRetried = false): ApiRequest => ({
+        method: "POST",
+        path,
+        type,
+        body: new TextEncoder().encode(body),
+        isUnlimited: isLoad,
+        isRetried,
+      });
       return isLoad || route === "query" || this.environment.isRqlite
-        ? ask(text)
-        : this.client.sendStatements(statements, ask);
+        ? this.ask(requestOf(text))
+        : this.client.sendStatements(statements, (body, isRetried) =>
+            this.client.send(requestOf(body, isRetried), readAnswer),
+          );
     };
     if (endpoint !== "request" || this.environment.isRqlite) return resultsOf(await post(endpoint));
     if (!this.#hasOnePermission) {

@@ -1,11 +1,5 @@
-import type { DatabaseError } from "../mod.ts";
+import { type Attempt, outcomeCodes } from "../protocol/mod.ts";
 import { Transfer } from "./remote-node.ts";
-
-/** The outcome of one attempt. `unsent` means that nothing happened, and `lost` that the node may have run the request. */
-export type Attempt<T> =
-  | { readonly type: "done"; readonly value: T }
-  | { readonly type: "refused"; readonly error: DatabaseError; readonly isOfTransaction: boolean }
-  | { readonly type: "unsent" | "lost"; readonly reason: string; readonly isUnconnected?: true };
 
 /**
  * Makes an attempt at a request that is safe to repeat. Without heartbeats, a dead connection looks like a slow statement, so a request in
@@ -35,10 +29,6 @@ export function hedged<T>(send: (transfer: Transfer) => Promise<Attempt<T>>, isR
   void send(original).then((attempt) => settle(attempt, copy));
   return promise;
 }
-
-/** Errors that are the stored outcome of a write with a key. The others say nothing about an earlier attempt. */
-export const outcomeCodes =
-  /^(?:SQL(?!ITE_BUSY)|ARGS_|ANSWER_|LEASE_LOST|TRANSACTION_UNSUPPORTED|IDEMPOTENCY_(?:KEY|SEQ))/;
 
 /** Returns what the outcome of one of two copies says about their write. If one was turned away, the other may still have run. */
 function ofBoth<T>(attempt: Attempt<T>): Attempt<T> {

@@ -30,8 +30,8 @@ import {
   type Transport,
   tokenFailure,
 } from "../mod.ts";
-import { type IdempotencyKey, keyParameter, withDatabase } from "../protocol/mod.ts";
-import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
+import { type IdempotencyKey, keyParameter, type RequestKind, withDatabase } from "../protocol/mod.ts";
+import { beginsTransaction, kindOf } from "./retry-rules.ts";
 import type { Exchange, Sender } from "./sender.ts";
 
 const paths = { single: "/v1/execute", pipeline: "/v3/pipeline", cursor: "/v3/cursor" } as const;

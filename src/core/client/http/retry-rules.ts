@@ -2,13 +2,7 @@ import { isError } from "../../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { readStatement, WordReader } from "../../sql/words/mod.ts";
 import { beginSql, type HranaRequest } from "../mod.ts";
-import { isHarmlessPragma } from "../protocol/mod.ts";
-
-/**
- * Determines whether a request may be retried after its response is lost. A `read` changes nothing. A `continuation`
- * has the baton of a session, by which any node can deduplicate it. A `write` could be applied twice, unless it has a key.
- */
-export type RequestKind = "read" | "continuation" | "write";
+import { isHarmlessPragma, type RequestKind } from "../protocol/mod.ts";
 
 const encoder = new TextEncoder();
 

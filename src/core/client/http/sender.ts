@@ -3,33 +3,35 @@ import { heartbeats } from "../../base/protocol/mod.ts";
 import { streamOf } from "../../base/streams/mod.ts";
 import { delay, randomHex, unlessAborted } from "../../ports/mod.ts";
 import { resumedKey } from "../../sql/results/mod.ts";
+import { closedFailure, type DatabaseError } from "../mod.ts";
 import {
-  closedFailure,
-  type DatabaseError,
-  failure,
-  type HranaFailure,
-  refusalCode,
-  statementFailure,
-} from "../mod.ts";
-import {
+  type Attempt,
+  attemptOf,
   backoffMs,
+  beginCall,
+  type CallState,
+  decideRetry,
+  type FailedAttempt,
   type IdempotencyKey,
   KeySlots,
   lastingTicketMs,
+  outcomeCodes,
+  type RequestKind,
+  recordFailover,
   retryMs,
   ticketMs,
   ticketRequest,
   ticketSql,
+  tooOld,
   withDatabase,
   withKey,
 } from "../protocol/mod.ts";
-import { type Attempt, hedged, outcomeCodes } from "./attempt.ts";
+import { hedged } from "./attempt.ts";
 import type { Credentials } from "./credentials.ts";
 import { withoutHeartbeats } from "./heartbeat-reader.ts";
 import type { NodeList } from "./node-list.ts";
 import { type RemoteNode, type SilenceTimeouts, Transfer, type WebPorts } from "./remote-node.ts";
-import { beginCall, type CallState, decideRetry, type FailedAttempt } from "./retry-decision.ts";
-import { isUnsent, type RequestKind, sentOnce } from "./retry-rules.ts";
+import { isUnsent, sentOnce } from "./retry-rules.ts";
 
 /** Age at which the member list is refreshed: normally, and after a failover. */
 const membersMs = { usual: 60_000, afterFailover: 1_000 };
@@ -37,10 +39,6 @@ const membersMs = { usual: 60_000, afterFailover: 1_000 };
 const replicasMsMax = 50;
 /** How long an old node gets writes without keys before the client tries one again. */
 const keylessMs = 2_000;
-/** The messages with which releases without idempotency keys refuse their envelope. */
-const unknownEnvelope = /^(?:stmt or batch is missing|requests must be a list|batch must be an object)$/;
-const tooOld = "the node runs a version of quolite without idempotency keys: upgrade it first";
-const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
 /** A request, and the function that reads its response. */
 export interface Exchange<T> {
@@ -211,10 +209,7 @@ export class Sender {
     if (attempt.type === "refused") return;
     this.#nodes.failOver(node);
     this.#slots.isLasting = false;
-    call.reason = `${node.url}: ${attempt.reason}`;
-    if (attempt.type === "lost" && call.kind !== "read") call.lost = call.reason;
-    if (attempt.reason === protocolTexts.enqueueTimeout) call.busy = call.reason;
-    call.endMs ??= this.#ports.clock.monotonicMs() + retryMs;
+    recordFailover(call, attempt, node.url, this.#ports.clock.monotonicMs() + retryMs);
   }
 
   #refreshMembers(attempts: number): void {
@@ -464,42 +459,4 @@ const isPage = ({ headers }: Response): boolean => headers.get("content-type")?.
 function reasonOf(error: unknown): string {
   const cause = isError(error) && isError(error.cause) ? error.cause : error;
   return messageOf(cause) || String(Object(cause).code);
-}
-
-/** Classifies an error response. A node reports errors of statements as JSON, so any other body comes from a proxy. */
-function attemptOf(status: number, text: string, isStatement: boolean): Attempt<never> {
-  const known = parseFailure(text);
-  const code = known?.code;
-  const message = known?.message ?? (text.trim().slice(0, 500) || `status ${status}`);
-  const foreign = `status ${status}, which does not come from a quolite node: ${message}`;
-  const refused = (error: DatabaseError, isOfTransaction = false): Attempt<never> => ({
-    type: "refused",
-    error,
-    isOfTransaction,
-  });
-  if (status === 401 || status === 403) return refused(failure("UNAUTHORIZED", message));
-  if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
-  if (status === 200) return { type: "lost", reason: foreign };
-  if (code === "UNAVAILABLE" || (code === "FAILED" && (known?.retryable || protocolTexts.lacksLeader(message))))
-    return { type: "unsent", reason: message };
-  if (code === "FAILED" && message === protocolTexts.staleRead) return { type: "unsent", reason: message };
-  if (known === null ? status >= 500 : code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
-  if (known === null)
-    return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
-  if (code === "INVALID_REQUEST" && unknownEnvelope.test(message))
-    return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));
-  if (code === "INVALID_REQUEST" || code === "FAILED") return refused(failure("FAILED", message));
-  return refused(statementFailure(known), true);
-}
-
-function parseFailure(text: string): (HranaFailure & { readonly retryable?: true }) | null {
-  try {
-    const error = JSON.parse(text);
-    // Gateways send JSON errors too, but only a node has the same string in `error` and `message`.
-    return typeof error.code === "string" && typeof error.error === "string" && error.error === error.message
-      ? error
-      : null;
-  } catch {
-    return null;
-  }
 }

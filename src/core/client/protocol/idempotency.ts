@@ -1,4 +1,4 @@
-import { answerLost, outcomeUnknown, renewalMark, ticketSlot } from "../../base/protocol/mod.ts";
+import { renewalMark, ticketSlot } from "../../base/protocol/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type IdempotencyKey = readonly [key: string, seq?: number];
@@ -94,71 +94,5 @@ export class KeySlots {
   /** The write may still be under way, because nodes refuse it once they have seen a higher number. */
   release([key, seq = 0]: IdempotencyKey): void {
     this.#free.push([key.slice(0, slotLength), seq + 1]);
-  }
-}
-
-export interface TextResponse {
-  readonly status: number;
-  readonly text: string;
-}
-
-/** How a caller sends and retries a request. */
-export interface Attempts<R> {
-  /** Returns null if the response is lost. `mayHaveRun` refers to the earlier attempts. */
-  post(body: string, mayHaveRun: boolean): Promise<R | null>;
-  /** Chooses the next node and backs off. Returns false to give up. */
-  prepareRetry(rounds: number): Promise<boolean>;
-}
-
-/** Returns whether a refusal means that the leader can't tell whether the write of an automatic key has run. */
-export const isUndecided = (status: number, text: string): boolean =>
-  status === 409 && text.includes("idempotency key");
-
-/**
- * Sends statements to `/db/execute` or `/db/request` until their outcome is known. Returns null if it stays unknown. With `isRead`, they
- * go without a key, whose ticket would need a leader.
- */
-export async function sendIdempotent<R extends TextResponse>(
-  slots: KeySlots,
-  body: string,
-  attempts: Attempts<R>,
-  isRead = false,
-): Promise<R | null> {
-  if (isRead) return repeat(body, null, attempts);
-  let asked: R | null | undefined;
-  const ask = async (): Promise<string> => {
-    asked = await repeat(ticketBody, ticketKey, attempts);
-    return asked?.text ?? "";
-  };
-  await slots.refresh(ask, slots.isLasting ? lastingTicketMs : ticketMs);
-  if (asked === null || asked?.status === 503) return asked;
-  const [idempotencyKey, renew] = [slots.take(), slots.beginWrite()];
-  const renewed = (refusal: string): IdempotencyKey | null =>
-    renew(refusal) ? slots.withTicket(idempotencyKey) : null;
-  return repeat(body, idempotencyKey, attempts, renewed).finally(() => slots.release(idempotencyKey));
-}
-
-async function repeat<R extends TextResponse>(
-  body: string,
-  idempotencyKey: IdempotencyKey | null,
-  { post, prepareRetry }: Attempts<R>,
-  renewed?: (refusal: string) => IdempotencyKey | null,
-): Promise<R | null> {
-  for (let [rounds, mayHaveRun] = [0, false]; ; rounds++) {
-    const response = await post(idempotencyKey === null ? body : withKey(idempotencyKey, body), mayHaveRun);
-    const { status, text } = response ?? { status: 502, text: "" };
-    const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
-    if (error === null || error.includes(answerLost)) return response;
-    if (isUndecided(status, text)) {
-      const isFinal = idempotencyKey === ticketKey || text.includes(outcomeUnknown);
-      idempotencyKey = renewed?.(text) ?? null;
-      if (idempotencyKey !== null) continue;
-      return isFinal ? response : null;
-    }
-    // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
-    mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
-    const needsNoKey = idempotencyKey !== null && idempotencyKey !== ticketKey && (status === 400 || status === 501);
-    if (!mayHaveRun && status !== 503) return needsNoKey ? await post(body, false) : response;
-    if (!(await prepareRetry(rounds))) return mayHaveRun ? null : response;
   }
 }

@@ -1,19 +1,44 @@
 /** client/protocol: the parts of an HTTP client that the library, the shell and the console share. */
 export { noLeader, waitingPrefix } from "../../base/protocol/mod.ts";
 export {
-  type Attempts,
+  failure,
+  type HranaFailure,
+  ownError,
+  ownErrors,
+  refusalCode,
+  staleFailure,
+  statementFailure,
+} from "./errors.ts";
+export {
   type IdempotencyKey,
-  isUndecided,
   KeySlots,
   keyParameter,
   lastingTicketMs,
-  sendIdempotent,
-  type TextResponse,
   ticketMs,
   ticketRequest,
   ticketSql,
   withKey,
 } from "./idempotency.ts";
 export { linesOf } from "./lines.ts";
+export {
+  type Attempt,
+  attemptOf,
+  beginCall,
+  type CallState,
+  decideRetry,
+  type FailedAttempt,
+  outcomeCodes,
+  type RequestKind,
+  recordFailover,
+  tooOld,
+} from "./retry.ts";
 export { backoffMs, isHarmlessPragma, nextNode, retryMs, withDatabase } from "./routing.ts";
+export {
+  attemptOfResponse,
+  type Channel,
+  explainedText,
+  type NodeResponse,
+  sendIdempotent,
+  type TextResponse,
+} from "./rqlite-call.ts";
 export type { StatementCost } from "./statement-cost.ts";

@@ -461,3 +461,20 @@ test.each(["SELECT no", "DELETE FROM log WHERE 0"])(".once leaves no stale resul
   await run([`.once ${file}`, sql]);
   expect(readFileSync(file, "utf8")).toBe("");
 });
+
+test("the shell repeats a write whose response a proxy has lost, and reports the unknown outcome of an import", async () => {
+  let losses = 0;
+  const node: Pick<typeof db, "fetch"> = {
+    async fetch(url, init) {
+      const response = await db.fetch(url, init);
+      const isWrite = init?.body instanceof Uint8Array && new TextDecoder().decode(init.body).includes("TABLE once");
+      if (isWrite && losses++ === 0) return new Response("upstream reset", { status: 500 });
+      return String(url).includes("db/import") ? new Response("upstream reset", { status: 503 }) : response;
+    },
+  };
+  expect(await run(["CREATE TABLE once(a)"], { node })).toMatchObject({ code: 0, error: "" });
+  expect(losses).toBe(2);
+  writeFileSync(join(dir, "once.csv"), "a\n1\n");
+  const { error } = await run([`.import ${join(dir, "once.csv")}`], { node });
+  expect(error).toContain("upstream reset; whether this request was carried out is unknown");
+});

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { protocolTexts } from "../../../../src/core/base/mod.ts";
+import { failure } from "../../../../src/core/client/mod.ts";
 import {
   beginCall,
   decideRetry,
   type FailedAttempt,
   type RetryFacts,
-} from "../../../../src/core/client/http/retry-decision.ts";
-import { failure } from "../../../../src/core/client/mod.ts";
+} from "../../../../src/core/client/protocol/retry.ts";
 
 const write: RetryFacts = {
   ...beginCall("write", ["auto", 7], undefined),
