@@ -32,6 +32,12 @@ const tooLong = "the request is over -http-header-max. A live query has its valu
 
 type NodeFailure = HranaFailure & { readonly retryable?: true };
 
+const refused = (error: CodedError, isOfTransaction = false): Attempt<never> => ({
+  type: "refused",
+  error,
+  isOfTransaction,
+});
+
 /** Classifies an error response. `known` is the error as a node has reported it, by default in Hrana's JSON. Without one, it may be a proxy's. */
 export function attemptOf(
   status: number,
@@ -39,23 +45,22 @@ export function attemptOf(
   isStatement: boolean,
   known: NodeFailure | null = parseFailure(text),
 ): Attempt<never> {
-  const code = known?.code;
   const message = known?.message ?? (text.trim().slice(0, 500) || `status ${status}`);
   const foreign = `status ${status}, which does not come from a quolite node: ${message}`;
-  const refused = (error: CodedError, isOfTransaction = false): Attempt<never> => ({
-    type: "refused",
-    error,
-    isOfTransaction,
-  });
   if (status === 401 || status === 403) return refused(failure("UNAUTHORIZED", message));
   if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
   if (status === 200) return { type: "lost", reason: foreign };
-  if (code === "UNAVAILABLE" || (code === "FAILED" && (known?.retryable || lacksLeader(message))))
+  if (known !== null) return attemptOfFailure(known);
+  if (status >= 500) return { type: "lost", reason: message };
+  return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
+}
+
+function attemptOfFailure(known: NodeFailure): Attempt<never> {
+  const { code, message } = known;
+  if (code === "UNAVAILABLE" || (code === "FAILED" && (known.retryable || lacksLeader(message))))
     return { type: "unsent", reason: message };
   if (code === "FAILED" && message === staleRead) return { type: "unsent", reason: message };
-  if (known === null ? status >= 500 : code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
-  if (known === null)
-    return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
+  if (code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
   if (code === "INVALID_REQUEST" && unknownEnvelope.test(message))
     return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));
   if (code === "INVALID_REQUEST" || code === "FAILED") return refused(failure("FAILED", message));
