@@ -557,14 +557,15 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["sql/extensions", "sql/request", "service"],
   },
-  "cli/bench": { modules: ["base", "ports", "config"] },
+  "cli/connection": { modules: ["base", "ports", "config", "auth"] },
+  "cli/bench": { modules: ["base", "ports", "config", "client/protocol", "cli/connection"] },
   "cli/inspect": {
     modules: ["base", "ports", "config", "storage/background", "cluster/replication", "cluster/host"],
     types: ["consensus/raft"],
   },
   "cli/manual": { modules: ["base", "config"] },
   "cli/migrate": {
-    modules: ["base", "ports", "config", "sql/words", "sql/request", "client/http", "cli/shell"],
+    modules: ["base", "ports", "config", "sql/words", "sql/request", "client/http", "cli/connection", "cli/shell"],
     types: ["client"],
   },
   "cli/restore": {
@@ -586,6 +587,7 @@ export const table: Readonly<Record<string, Module>> = {
       "base",
       "ports",
       "auth",
+      "cli/connection",
       "sql/words",
       "tabular/writing",
       "client/protocol",

@@ -11,7 +11,8 @@ import { type Described, runCompletion, runHelp, runMan } from "./run-manual.ts"
 async function runRepair(ports: RuntimePorts, args: readonly string[]): Promise<number> {
   const { process: system, clock } = ports;
   const log = new LineLog(system, clock);
-  const config = readNodeConfig(ports, args, log);
+  const { commandHelp } = await import("./manual/mod.ts");
+  const config = readNodeConfig(ports, args, log, await commandHelp("repair", commands.repair));
   if (typeof config === "number") return config;
   if (config.join.length === 0) {
     system.writeError("fatal: repair needs -join: this node must first be removed from its cluster\n");
@@ -31,7 +32,7 @@ interface Command extends DocumentedCommand {
 /** All commands. Help, shell completions and the man page are made of this table. */
 export const commands = {
   sql: {
-    usage: "[-H HOST] [-p PORT] [options] [SQL]",
+    usage: "[-url URL] [-db NAME] [options] [SQL]",
     sentence: "Open a shell for a running node, or run SQL there.",
     options: async () => (await import("./shell/mod.ts")).shellOptions,
     run: async (ports, args) => (await import("./shell/mod.ts")).runShell(ports, args),
@@ -76,6 +77,8 @@ export const commands = {
     usage: "-join HOST:PORT,… [flags] [DIR]",
     sentence: "Take a damaged node out of its cluster and set its data aside, so that it can join anew.",
     options: async () => nodeFlags,
+    optionsSummary: `Stop the node, and pass the flags that it runs with, such as -cluster-key. quolite -h lists them.
+-join names the Raft addresses of other members, and is required.\n`,
     run: runRepair,
   },
   completion: {

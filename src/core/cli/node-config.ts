@@ -10,13 +10,20 @@ export async function runVersion(ports: RuntimePorts): Promise<0> {
 
 /**
  * Returns the configuration that a node's flags describe. Otherwise prints the reason or the help, and returns the exit code.
+ * `help` replaces the node's own.
  */
-export function readNodeConfig(ports: RuntimePorts, args: readonly string[], log: Logger): Config | number {
+export function readNodeConfig(
+  ports: RuntimePorts,
+  args: readonly string[],
+  log: Logger,
+  help?: string,
+): Config | number {
   const { process: system } = ports;
   const { program } = system;
   const commandLine = parseCommandLine(args, program, hostEnvironmentOf(ports));
   if (commandLine.type === "run") return commandLine.config;
   if (commandLine.logged) log.log(program, commandLine.error);
+  else if (commandLine.isHelp) system.writeOut(help ?? commandLine.error);
   else system.writeError(commandLine.error);
   return commandLine.code;
 }

@@ -1,4 +1,5 @@
 import { done, failed, nearest, type Outcome } from "../base/mod.ts";
+import { dataDirArgument } from "../config/mod.ts";
 import type { Program, RuntimePorts } from "../ports/mod.ts";
 import type { NodeSizes } from "../server/mod.ts";
 import { type CommandName, commandNames, commandOfProgram, commands } from "./command-table.ts";
@@ -20,6 +21,27 @@ const foreign: Readonly<Record<string, string>> = {
   shell: "quolite sql is the shell",
   backup: "quolite sql writes one with .backup FILE",
 };
+
+/** Words that read like commands, but are valid names of data directories. They only get a hint. */
+const hints: ReadonlyMap<string, string> = new Map([
+  ...commandNames.map(
+    (name) => [name, `for the command, which comes before its flags, see quolite help ${name}`] as const,
+  ),
+  ...Object.entries(foreign),
+  ["migrate", "to apply SQL files instead, see quolite help migrate"],
+  ["init", "there is no command init, because a node creates its data directory when it first starts"],
+  ["stop", "to stop a node instead, press Ctrl-C or send it SIGTERM"],
+  ["dump", "to dump a database instead, write quolite sql .dump"],
+  ["import", "to import a file instead, write quolite sql '.import FILE'"],
+  ["console", "every node serves the web console, by default at http://localhost:4001/console/"],
+]);
+
+/** Returns a hint if the data directory on a node's command line may have been meant as a command. */
+export function directoryHint(args: readonly string[]): string | null {
+  const dir = dataDirArgument(args);
+  const hint = hints.get(dir ?? "");
+  return hint === undefined ? null : `running a node in ./${dir}; ${hint}`;
+}
 
 /**
  * Returns the command that a command line begins with. `rqlited` has no commands. `exists` returns whether a file exists. The
@@ -67,7 +89,7 @@ export async function runQuolite(ports: RuntimePorts, sizes?: NodeSizes): Promis
     return system.exit(1);
   }
   const { name, args } = chosen.value;
-  if (name === null && system.program === "quolite" && args[0] === "migrate")
-    system.writeError("running a node in ./migrate; to apply SQL files instead, see quolite help migrate\n");
+  const hint = name === null && system.program === "quolite" ? directoryHint(args) : null;
+  if (hint !== null) system.writeError(`${hint}\n`);
   system.exit(await (name === null ? runNode(ports, args, sizes) : commands[name].run(ports, args)));
 }

@@ -9,7 +9,7 @@ import type {
   OtlpConfig,
   ReplicateConfig,
 } from "./config.ts";
-import { type ParsedFlags, parseFlags } from "./flag-parser.ts";
+import { type ParsedFlags, type ParseStop, parseFlags } from "./flag-parser.ts";
 import { helpText } from "./help-text.ts";
 import type { HostEnvironment } from "./host-environment.ts";
 import { hubOf } from "./hub.ts";
@@ -69,7 +69,14 @@ function raftTimingError(timing: RaftTiming): string | null {
 export type CommandLine =
   | { readonly type: "run"; readonly config: Config }
   /** End the process with this code. `error` goes to stderr: as a log line if `logged`, otherwise as it is. */
-  | { readonly type: "exit"; readonly code: 0 | 1 | 2; readonly error: string; readonly logged: boolean };
+  | {
+      readonly type: "exit";
+      readonly code: 0 | 1 | 2;
+      readonly error: string;
+      readonly logged: boolean;
+      /** Whether `error` is the help, which belongs on stdout. */
+      readonly isHelp?: boolean;
+    };
 
 type NodeFlags = ParsedFlags<typeof optionTable>;
 
@@ -123,19 +130,12 @@ export function parseCommandLine(
   // Under rqlite's name, messages are rqlite's.
   const hint = (text: string): string => (program === "quolite" ? text : "");
   const parsed = parseFlags(optionTable, commandLine);
-  if (!parsed.ok) {
-    if (parsed.error.type === "help") return exit(0, helpText(program));
-    const { message } = parsed.error;
-    const advice = /defined: -p(?:ort)?$/.test(message)
-      ? hint("; the port is a part of -http-addr localhost:4001")
-      : "";
-    return exit(2, `${message}${advice} (${program} -h lists all flags)\n`);
-  }
+  if (!parsed.ok) return stopped(parsed.error, program);
   const { values, given, rest } = parsed.value;
   if (values.version) return exit(0, `${versionLine(program, environment)}\n`);
-  for (const name of ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] as const) {
-    if (given.has(name) && values[name] <= 0n) return fatal(`-${name} must be greater than 0`);
-  }
+  const reapFlags = ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] as const;
+  const tooLow = reapFlags.find((name) => given.has(name) && values[name] <= 0n);
+  if (tooLow !== undefined) return fatal(`-${tooLow} must be greater than 0`);
   const [dir = program === "quolite" ? defaultDir : "", ...excess] = rest;
   const [next] = excess;
   if (next !== undefined) {
@@ -146,10 +146,7 @@ export function parseCommandLine(
   if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(dir) && !environment.exists(dir))
     return fatal(`a flag takes its value as -flag=${dir}; for a data directory of this name write ./${dir}`);
   const identity = validate(values, dir.trim(), environment.exists);
-  if ("error" in identity) {
-    const isAddress = /address not valid$/.test(identity.error);
-    return fatal(`${identity.error}${hint(isAddress ? ": write HOST:PORT, such as localhost:4001" : "")}`);
-  }
+  if ("error" in identity) return fatal(identity.error + hint(addressAdvice(identity.error)));
   const fault = boundError(values) ?? missingError(parsed.value) ?? backupError(parsed.value);
   if (fault !== null) return fatal(fault);
   const hub = hubOf(parsed.value, identity.httpAddress);
@@ -173,6 +170,27 @@ export function parseCommandLine(
   const fitted = { ...values, ...sharesOf(machine, parsed.value) };
   const config = buildConfig({ values: fitted, given, rest }, identity, timing, dataDir, machine);
   return { type: "run", config: Object.freeze({ ...config, hub: Object.freeze(hub.value) }) };
+}
+
+function stopped(stop: ParseStop, program: Program): CommandLine {
+  const isOurs = program === "quolite";
+  if (stop.type === "help") return { type: "exit", code: 0, error: helpText(program), logged: false, isHelp: isOurs };
+  const [message = "", expected] = stop.message.split(/\n(?=expected )/);
+  const advice =
+    isOurs && /defined: -p(?:ort)?$/.test(message) ? "; the port is a part of -http-addr localhost:4001" : "";
+  return exit(2, `${message}${advice} (${program} -h lists all flags)\n${isOurs && expected ? `${expected}\n` : ""}`);
+}
+
+function addressAdvice(error: string): string {
+  if (error.endsWith("invalid join address"))
+    return ": expected a member's Raft address as HOST:PORT without http://, such as localhost:4002";
+  return error.endsWith("address not valid") ? ": write HOST:PORT, such as localhost:4001" : "";
+}
+
+/** Returns the data directory as a node's command line spells it, or null if that names none or is malformed. */
+export function dataDirArgument(commandLine: readonly string[]): string | null {
+  const parsed = parseFlags(optionTable, commandLine);
+  return parsed.ok && parsed.value.rest.length === 1 ? (parsed.value.rest[0] ?? null) : null;
 }
 
 /** Returns the limits that follow from the node's memory. Flags on the command line keep their values. */

@@ -10,7 +10,7 @@ export interface ParsedFlags<Table extends Options> {
   readonly rest: readonly string[];
 }
 
-/** Reasons to stop: `help` stands for `-h` and `-help`. */
+/** Reasons to stop: `help` stands for `-h` and `-help`. The first line of a message is Go's, and a second one may explain it. */
 export type ParseStop = { readonly type: "help" } | { readonly type: "error"; readonly message: string };
 
 /** Parses a command line with the flags of `table`. Stops at the first error or at a request for help. */
@@ -46,7 +46,7 @@ export function parseFlags<Table extends Options>(
     if (!parsed.ok) {
       const quoted = JSON.stringify(value);
       const what = option.type === "bool" ? `boolean value ${quoted} for` : `value ${quoted} for flag`;
-      return fault(`invalid ${what} -${name}: ${parsed.error}`);
+      return fault(`invalid ${what} -${name}: ${parsed.error}\nexpected ${option.expected}`);
     }
     values[name] = parsed.value;
     given.set(name, [...(given.get(name) ?? []), value]);

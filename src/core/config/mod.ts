@@ -1,6 +1,13 @@
 /** config: option table, flags, help; files that flags name. */
 export { type Address, isLoopback, isUnspecifiedIp, parseAddress } from "./address.ts";
-export { type CommandLine, defaultDir, exposedKeyError, parseCommandLine, versionLine } from "./command-line.ts";
+export {
+  type CommandLine,
+  dataDirArgument,
+  defaultDir,
+  exposedKeyError,
+  parseCommandLine,
+  versionLine,
+} from "./command-line.ts";
 export type {
   Config,
   DiscoveryConfig,

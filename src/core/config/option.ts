@@ -83,6 +83,8 @@ interface Option<T extends boolean | string | bigint> extends OptionDetails {
   readonly sentence: string;
   /** The default as it would be written; empty: none. */
   readonly initialText: string;
+  /** The values that `parse` accepts, for error messages. */
+  readonly expected: string;
   parse(text: string): Outcome<T, ValueError>;
 }
 
@@ -98,6 +100,7 @@ export const bool = (initial: boolean, sentence: string, details: OptionDetails 
   placeholder: null,
   sentence,
   parse: parseGoBool,
+  expected: "true or false",
   initialText: initial ? "true" : "",
   ...details,
 });
@@ -113,27 +116,29 @@ export const string = (
   placeholder,
   sentence,
   parse: done,
+  expected: "any text",
   initialText: initial,
   ...details,
 });
 
 const wholeNumber =
-  (type: "int" | "uint", parse: Option<bigint>["parse"]) =>
+  (type: "int" | "uint", parse: Option<bigint>["parse"], expected: string) =>
   (initial: bigint, placeholder: string, sentence: string, details: OptionDetails = {}): Option<bigint> => ({
     type,
     initial,
     placeholder,
     sentence,
     parse,
+    expected,
     initialText: String(initial),
     ...details,
   });
 
-export const int = wholeNumber("int", parseGoInt);
-export const uint = wholeNumber("uint", parseGoUint);
+export const int = wholeNumber("int", parseGoInt, "a whole number");
+export const uint = wholeNumber("uint", parseGoUint, "a whole number that is not negative");
 
 export const size = (initialBytes: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> =>
-  wholeNumber("uint", parseSize)(initialBytes, "BYTES", sentence, details);
+  wholeNumber("uint", parseSize, "a size such as 4096, 512MiB or 1.5GB")(initialBytes, "BYTES", sentence, details);
 
 export const duration = (initialNs: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> => ({
   type: "duration",
@@ -141,6 +146,7 @@ export const duration = (initialNs: bigint, sentence: string, details: OptionDet
   placeholder: "DURATION",
   sentence,
   parse: parseGoDurationValue,
+  expected: "a duration with the unit ms, s, m or h, such as 30s, 1h30m or 168h for 7 days",
   initialText: formatGoDuration(initialNs),
   ...details,
 });

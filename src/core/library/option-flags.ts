@@ -27,7 +27,7 @@ export const flagsOf = (options: NodeOptions): readonly string[] =>
 export const optionError = (error: string): string =>
   error
     .replace(/^fatal: /, "")
-    .replace(/ \(quolite -h lists all flags\)\n$/, "")
+    .replace(/ \(quolite -h lists all flags\)\n(?=(.?))/, (_, more) => more && "; ")
     .replace(/(?<= |^)(?:flag )?-([a-z-]+)/g, (text, flag) => {
       const name = optionName(flag);
       return optionNames.includes(name) ? name : text;

@@ -17,21 +17,26 @@ interface LineCase {
   readonly line: readonly string[];
   readonly code: number;
   readonly error: RegExp;
+  readonly out?: RegExp;
 }
 
 /** Command lines that rqlite refuses, and flags of missing features. */
 const cases: readonly LineCase[] = [
-  { line: ["-h"], code: 0, error: /-http-addr/ },
-  { line: ["--help"], code: 0, error: /-raft-snap-wal-size/ },
+  { line: ["-h"], code: 0, error: /^$/, out: /-http-addr/ },
+  { line: ["--help"], code: 0, error: /^$/, out: /-raft-snap-wal-size/ },
   { line: ["-version"], code: 0, error: /^\w+ \S+ \w+ \w+ \S.* sqlite3\.\d+\.\d+ \(commit / },
   { line: ["-bogus", "data"], code: 2, error: /^flag provided but not defined: -bogus \(.*\n$/ },
   { line: ["---x", "data"], code: 2, error: /^bad flag syntax: ---x \(.*\n$/ },
   { line: ["-http-addr"], code: 2, error: /^flag needs an argument: -http-addr \(.*\n$/ },
-  { line: ["-fk=maybe", "data"], code: 2, error: /^invalid boolean value "maybe" for -fk: parse error \(.*\n$/ },
+  {
+    line: ["-fk=maybe", "data"],
+    code: 2,
+    error: /^invalid boolean value "maybe" for -fk: parse error \(.*\nexpected true or false\n$/,
+  },
   {
     line: ["-raft-snap", "abc", "data"],
     code: 2,
-    error: /^invalid value "abc" for flag -raft-snap: parse error \(.*\n$/,
+    error: /^invalid value "abc" for flag -raft-snap: parse error \(.*\nexpected a whole number.*\n$/,
   },
   { line: ["data", "more"], code: 1, error: /arguments after data directory \(.*data\) are not accepted \(\[more\]\)/ },
   {
@@ -61,11 +66,11 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
 
   test("invalid flags, -help and -version print the expected message and exit code", () => {
     const tempDir = workspace();
-    for (const { line, code, error } of cases) {
+    for (const { line, code, error, out = /^$/ } of cases) {
       const output = say(line, tempDir);
       expect.soft(output.error, line.join(" ")).toMatch(error);
       expect.soft(output.code, line.join(" ")).toBe(code);
-      expect.soft(output.out, line.join(" ")).toBe("");
+      expect.soft(output.out, line.join(" ")).toMatch(out);
     }
     expect(existsSync(join(tempDir, "data"))).toBe(false);
   });

@@ -25,6 +25,7 @@ const cases: readonly (readonly [line: string, completed: readonly string[]])[] 
   ["quolite -disco-mode d", ["dns", "dns-srv"]],
   ["quolite repair -join-a", ["-join-as", "-join-attempts"]],
   ["quolite sql --h", ["--help", "--host", "--http-timeout"]],
+  ["quolite bench -ur", ["-url"]],
   ["rqlited -raft-log-level I", ["INFO"]],
   ["rqlite -s ", ["http", "https"]],
 ];

@@ -88,5 +88,8 @@ test("quolite check and quolite peers reject a directory that is in use or is no
     output: expect.stringContaining("not the data"),
   });
   const unreadable = join(dir, "db.sqlite");
-  expect(run("node", "check", unreadable)).toMatchObject({ status: 2, output: expect.stringMatching(/^ENOTDIR: /) });
+  expect(run("node", "check", unreadable)).toMatchObject({
+    status: 2,
+    output: expect.stringMatching(/^expected the data directory of a node/),
+  });
 });

@@ -227,7 +227,7 @@ test("quolite restore -verify checks the named databases in backups and replicas
   }
   expect(verify(copy)).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining("not a valid configuration file of -auto-backup"),
+    stderr: expect.stringContaining("is a backup itself"),
   });
   expect(verify(dir)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
   expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { chooseCommand } from "../../../src/core/cli/run-quolite.ts";
+import { chooseCommand, directoryHint } from "../../../src/core/cli/run-quolite.ts";
 import type { Program } from "../../../src/core/ports/mod.ts";
 
 const choose = (line: string, program: Program = "quolite", existing = "") =>
@@ -34,4 +34,17 @@ test("a misspelled subcommand gets a suggestion, unless a directory with that na
   expect(choose("./repari")).toEqual(node);
   expect(choose("repari", "quolite", "repari")).toEqual(node);
   expect(choose("hepl", "rqlited")).toEqual(node);
+});
+
+test.each(["migrate", "init", "stop", "dump", "import", "console", "-fk serve", "-node-id a sql"])(
+  "quolite %s runs a node, with a hint",
+  (line) => {
+    const words = line.split(" ");
+    expect(choose(line)).toEqual(node);
+    expect(directoryHint(words)).toContain(`running a node in ./${words.at(-1)}; `);
+  },
+);
+
+test.each(["data", "./init", "-node-id server"])("quolite %s gets no hint", (line) => {
+  expect(directoryHint(line.split(" "))).toBeNull();
 });

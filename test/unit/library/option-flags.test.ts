@@ -21,6 +21,7 @@ test("an unknown library option is reported, with a suggestion if one is similar
 test("the library's configuration errors name options instead of flags", () => {
   const parsed = 'invalid value "10" for flag -slow-query: parse error (quolite -h lists all flags)\n';
   expect(optionError(parsed)).toBe('invalid value "10" for slowQuery: parse error');
+  expect(optionError(`${parsed}expected a duration\n`)).toMatch(/: parse error; expected a duration$/);
   expect(optionError("fatal: -tx-max must be at least 1, not 0 in /a -folder\n")).toBe(
     "txMax must be at least 1, not 0 in /a -folder",
   );

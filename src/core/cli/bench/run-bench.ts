@@ -1,10 +1,22 @@
-import { formatGoDuration, messageOf } from "../../base/mod.ts";
+import { done, failed, formatGoDuration, messageOf, type Outcome } from "../../base/mod.ts";
+import { withDatabase } from "../../client/protocol/mod.ts";
 import { bool, flagsText, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
-import { type HttpClient, type RuntimePorts, readResponse } from "../../ports/mod.ts";
+import { type ClientTls, type HttpClient, type RuntimePorts, readResponse } from "../../ports/mod.ts";
+import {
+  authorizationOf,
+  connectionError,
+  connectionOptions,
+  databaseOf,
+  readNodeUrls,
+  readTls,
+  readToken,
+  tlsOfFlags,
+} from "../connection/mod.ts";
 
-/** Flags of `quolite bench`. Names and defaults are rqbench's, except for flags that are marked `ours`. */
+/** Flags of `quolite bench`. Names and defaults are rqbench's, except for the connection options and flags that are marked `ours`. */
 export const benchOptions = {
-  a: string("localhost:4001", "HOST:PORT", "Address of the node. It must serve HTTP, not HTTPS."),
+  ...connectionOptions,
+  a: string("localhost:4001", "HOST:PORT", "Address of the node. For HTTPS, use -url instead."),
   b: uint(1n, "N", "Copies of the statement in each request."),
   c: uint(1n, "N", "Requests at a time, each on a connection of its own.", { ours: true }),
   m: uint(0n, "N", "Print the progress after every N requests; 0 = never."),
@@ -52,8 +64,19 @@ export class Latencies {
   }
 }
 
-type Settings = ParsedFlags<typeof benchOptions>["values"];
-type Ports = Pick<RuntimePorts, "process" | "clock" | "httpClient">;
+type Flags = ParsedFlags<typeof benchOptions>;
+type Settings = Flags["values"];
+type Ports = Pick<RuntimePorts, "process" | "clock" | "httpClient" | "files">;
+
+/** The node under test. */
+interface Connection {
+  readonly httpClient: HttpClient;
+  /** The API's URL, without a final slash. */
+  readonly root: string;
+  readonly database: string | null;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly tls: ClientTls | null;
+}
 
 /** Answers are kept in memory. */
 const answerBytesMax = 1024 * 1024 * 1024;
@@ -70,18 +93,54 @@ export async function runBench(ports: Ports, args: readonly string[]): Promise<n
   const [sql, ...excess] = parsed.ok ? parsed.value.rest : [];
   if (!parsed.ok || sql === undefined) {
     const name = system.program === "rqbench" ? "rqbench" : "quolite bench";
-    system.writeError(`Usage: ${name} [flags] SQL\n\n${flagsText(benchOptions)}`);
+    const usage = `Usage: ${name} [flags] SQL\n\n${flagsText(benchOptions)}`;
+    if (parsed.ok || system.program === "rqbench") system.writeError(usage);
+    else system.writeOut(usage);
     return parsed.ok ? 1 : 0;
   }
   if (excess.length > 0) {
     system.writeError(`expected the SQL as one quoted argument after all flags, found more: ${excess.join(" ")}\n`);
     return 1;
   }
-  const { values } = parsed.value;
-  if (values.t !== "http") system.writeError(`not a valid transport: ${values.t}\n`);
-  const target = targetOf(values);
+  const connection = connectionOf(ports, parsed.value);
+  if (connection.ok) return runTest(ports, parsed.value.values, connection.value, sql);
+  system.writeError(`${connection.error}\n`);
+  return 2;
+}
+
+function connectionOf({ process: system, files, httpClient }: Ports, { values, given }: Flags): Outcome<Connection> {
+  const error =
+    given.has("a") && given.has("url") ? "expected only one of -a and -url" : connectionError(values, given);
+  if (error !== null) return failed(error);
+  const urls = readNodeUrls(values.url);
+  if (!urls.ok) return urls;
+  const { first, user } = urls.value;
+  if (!/^https?:$/.test(first.protocol)) return failed(`expected http: or https: in -url, found ${first.protocol}`);
+  const token = user !== "" || values.a.includes("@") ? done("") : readToken(system);
+  if (!token.ok) return token;
+  const root = given.has("url") ? first.origin + first.pathname.replace(/\/+$/, "") : `http://${values.a}`;
+  const headers = { "Content-Type": "application/json", ...authorizationOf(user, token.value) };
   try {
-    if (values.o !== "") await send(ports.httpClient, `http://${values.a}/db/execute`, JSON.stringify([values.o]));
+    return done({
+      httpClient,
+      root,
+      database: databaseOf(values) || null,
+      headers,
+      tls: readTls(files, tlsOfFlags(values)),
+    });
+  } catch (cause) {
+    return failed(messageOf(cause));
+  }
+}
+
+const urlOf = ({ root, database }: Connection, path: string): string => withDatabase(root + path, database);
+
+async function runTest(ports: Ports, values: Settings, connection: Connection, sql: string): Promise<0 | 1> {
+  const { process: system } = ports;
+  if (values.t !== "http") system.writeError(`not a valid transport: ${values.t}\n`);
+  const target = targetOf(connection, values);
+  try {
+    if (values.o !== "") await send(connection, urlOf(connection, "/db/execute"), JSON.stringify([values.o]));
   } catch (error) {
     system.writeOut(`failed to execute oneshot: ${messageOf(error)}\n`);
     return 1;
@@ -89,7 +148,7 @@ export async function runBench(ports: Ports, args: readonly string[]): Promise<n
   system.writeOut(`Test target: ${target}\n`);
   if (values.q) system.writeOut("using queued write tester\n");
   try {
-    await measure(ports, values, target, sql);
+    await measure(ports, values, connection, target, sql);
     return 0;
   } catch (error) {
     system.writeOut(`failed to run test: ${messageOf(error)}\n`);
@@ -97,13 +156,19 @@ export async function runBench(ports: Ports, args: readonly string[]): Promise<n
   }
 }
 
-function targetOf({ a, p, q, x }: Settings): string {
-  const url = `http://${a}${p.startsWith("/") ? p : `/${p}`}`;
+function targetOf(connection: Connection, { p, q, x }: Settings): string {
+  const url = urlOf(connection, p.startsWith("/") ? p : `/${p}`);
   const parameter = q ? "queue" : x ? "transaction" : "";
   return parameter === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${parameter}`;
 }
 
-async function measure({ process: system, clock, httpClient }: Ports, values: Settings, url: string, sql: string) {
+async function measure(
+  { process: system, clock }: Ports,
+  values: Settings,
+  connection: Connection,
+  url: string,
+  sql: string,
+) {
   const requests = Number(values.n);
   const statements = Number(values.b);
   const clients = Math.max(1, Math.min(Number(values.c), requests));
@@ -117,7 +182,7 @@ async function measure({ process: system, clock, httpClient }: Ports, values: Se
     while (sent < requests) {
       sent++;
       const sentMs = clock.monotonicMs();
-      await send(httpClient, url, body);
+      await send(connection, url, body);
       endMs = clock.monotonicMs();
       latencies.add(endMs - sentMs);
       if (progressStep > 0 && latencies.count % progressStep === 0)
@@ -127,7 +192,7 @@ async function measure({ process: system, clock, httpClient }: Ports, values: Se
   await Promise.all(Array.from({ length: clients }, runClient));
   if (values.q) {
     const waitFromMs = clock.monotonicMs();
-    await send(httpClient, `${url}&wait`, "");
+    await send(connection, `${url}&wait`, "");
     system.writeOut(`Queued tester wait request took ${durationText(clock.monotonicMs() - waitFromMs)}\n`);
   }
   const seconds = (endMs - startMs) / 1000;
@@ -141,14 +206,14 @@ Statements/sec: ${((requests * statements) / seconds).toFixed(2)}
 }
 
 /** Throws if the answer has an error or, unless the statements are queued, no result. */
-async function send(httpClient: HttpClient, url: string, text: string): Promise<void> {
+async function send({ httpClient, headers, tls }: Connection, url: string, text: string): Promise<void> {
   const response = await httpClient.request(
     {
       method: "POST",
       url,
-      headers: { "Content-Type": "application/json" },
+      headers,
       body: new TextEncoder().encode(text),
-      tls: null,
+      tls,
       usesProxy: false,
     },
     never,

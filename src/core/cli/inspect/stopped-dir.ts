@@ -53,9 +53,16 @@ export async function inspectStopped<Flags extends Options>(
 }
 
 function requireDir({ files }: RuntimePorts, path: string): void {
-  // Both throw if the directory can't be read. `exists` would only say that it isn't there.
-  if (files.modifiedMs(path) === 0) throw new RefusalError(`there is no directory ${path}`);
-  files.list(path);
+  try {
+    // Both throw if the directory can't be read. `exists` would only say that it isn't there.
+    if (files.modifiedMs(path) === 0) throw new RefusalError(`there is no directory ${path}`);
+    files.list(path);
+  } catch (error) {
+    if (!(error instanceof FileError) || error.code !== "ENOTDIR") throw error;
+    throw new RefusalError(
+      `expected the data directory of a node, but ${path} is not a directory. To check an SQLite file, run sqlite3 FILE 'PRAGMA integrity_check'`,
+    );
+  }
 }
 
 /** Throws RefusalError. */

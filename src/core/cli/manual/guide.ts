@@ -6,6 +6,8 @@ export interface DocumentedCommand {
   readonly sentence: string;
   /** Loads the options. Absent: there are none. */
   options?(): Promise<readonly ListedOption[]>;
+  /** What the help says in place of a long list of options. */
+  readonly optionsSummary?: string;
   /** The words that may follow. Absent: paths or other free text. */
   readonly words?: readonly string[];
 }
@@ -69,7 +71,10 @@ ${entries.join("")}`;
 }
 
 /** Returns the text of `quolite help COMMAND`. */
-export async function commandHelp(name: string, { usage, sentence, options }: DocumentedCommand): Promise<string> {
-  const listed = (await options?.()) ?? [];
-  return `Usage: ${`quolite ${name} ${usage}`.trimEnd()}\n\n${sentence}\n${listed.length === 0 ? "" : `\n${optionsText(listed)}`}`;
+export async function commandHelp(
+  name: string,
+  { usage, sentence, options, optionsSummary }: DocumentedCommand,
+): Promise<string> {
+  const details = optionsSummary ?? optionsText((await options?.()) ?? []);
+  return `Usage: ${`quolite ${name} ${usage}`.trimEnd()}\n\n${sentence}\n${details && `\n${details}`}`;
 }

@@ -33,7 +33,8 @@ written 10s, 1h30m or 50ms.
 .SS Flags of a node
 ${optionItems(node)}${sections.join("")}.SH OTHER NAMES
 A link to the program with one of these names starts it as:
-${names.join("")}.SH EXIT STATUS
+${names.join("")}.SH ENVIRONMENT
+${item("QUOLITE_TOKEN", "The token with which sql, migrate and bench log in, unless their options name a user.")}.SH EXIT STATUS
 0 after a clean stop, 1 if the node can't start or go on, 2 for a wrong flag.
 .SH EXAMPLES
 .nf

@@ -1,18 +1,21 @@
-import { messageOf } from "../../base/mod.ts";
+import { done, messageOf } from "../../base/mod.ts";
 import { connect, type Fetch } from "../../client/http/mod.ts";
 import { bool, flagsText, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
 import type { ClientTls, HttpClient, RuntimePorts } from "../../ports/mod.ts";
-import { readTls } from "../shell/mod.ts";
+import {
+  connectionError,
+  connectionOptions,
+  databaseOf,
+  readTls,
+  readToken,
+  tlsOfFlags,
+  withScheme,
+} from "../connection/mod.ts";
 import { errorText, type MigrationJob, migrateDirectory } from "./migrate-directory.ts";
 import { readDirectory } from "./step-files.ts";
 
 export const migrateOptions = {
-  url: string(
-    "http://localhost:4001",
-    "URL,…",
-    "Nodes, with USER:PASSWORD@ if needed. For a token, set QUOLITE_TOKEN.",
-  ),
-  db: string("", "NAME", "Migrate this named database instead of the default one."),
+  ...connectionOptions,
   prefix: string("", "TEXT", "Migrate all named databases whose names begin with TEXT."),
   all: bool(false, "Migrate all named databases."),
   template: string("", "NAME", "With -prefix or -all: migrate this database first, and stop if it fails."),
@@ -22,9 +25,6 @@ export const migrateOptions = {
   "allow-ahead": bool(false, "Accept a database that has had later steps too, as after a rolled-back deployment."),
   repair: uint(0n, "N", "Record the first N files as applied without running them, as after a squash."),
   "lift-timeout": bool(false, "Let the steps exceed a database's timeout_ms. Needs the permission all."),
-  "ca-cert": string("", "FILE", "PEM file of the authorities that the nodes' certificates are checked against."),
-  "client-cert": string("", "FILE", "PEM certificate to log in with."),
-  "client-key": string("", "FILE", "PEM private key of -client-cert."),
 };
 
 type Flags = ParsedFlags<typeof migrateOptions>;
@@ -42,28 +42,28 @@ export async function runMigrate(ports: RuntimePorts, args: readonly string[]): 
     return problem === null ? 0 : 2;
   }
   const { values, rest } = parsed.value;
-  const token = values.url.includes("@") ? undefined : system.env("QUOLITE_TOKEN")?.trim();
+  const token = values.url.includes("@") ? done("") : readToken(system);
+  const auth = (token.ok && token.value) || undefined;
   try {
     const directory = readDirectory(files, rest[0] ?? "");
-    const pem = { caFile: values["ca-cert"], certFile: values["client-cert"], keyFile: values["client-key"] };
-    const tls = readTls(files, { ...pem, scheme: /https:/i.test(values.url) ? "https" : "http", insecure: false });
-    if (/[^ -~]/.test(token ?? "")) throw new Error("QUOLITE_TOKEN must be a single line of ASCII characters");
-    const fetch = fetchOver(ports.httpClient, tls);
-    const db = await connect({ clock, timers, entropy, fetch }, { url: values.url, auth: token });
+    const fetch = fetchOver(ports.httpClient, readTls(files, tlsOfFlags(values)));
+    if (!token.ok) throw new Error(token.error);
+    const db = await connect({ clock, timers, entropy, fetch }, { url: values.url.split(",").map(withScheme), auth });
     return await migrateDirectory(ports, db, directory, jobOf(parsed.value)).finally(() => db.close());
   } catch (error) {
-    system.writeError(`fatal: ${errorText(error)}${loginHint(error, values.url, token)}\n`);
+    system.writeError(`fatal: ${errorText(error)}${loginHint(error, values.url, auth)}\n`);
     return 1;
   }
 }
 
-function usageError({ values: { db, prefix, all, template }, given, rest }: Flags): string | null {
+function usageError({ values, given, rest }: Flags): string | null {
+  const { prefix, all, template } = values;
   if (rest.length !== 1) return `expected one directory after all flags, found: ${rest.join(" ") || "none"}`;
   // An unset variable in a script must not select the default database.
-  const empty = (["db", "prefix", "template"] as const).find((name) => given.get(name)?.includes(""));
+  const empty = (["prefix", "template"] as const).find((name) => given.get(name)?.includes(""));
   if (empty !== undefined) return `-${empty} must not be empty`;
-  if ([db, prefix, all].filter(Boolean).length > 1) return "expected only one of -db, -prefix and -all";
-  return template !== "" && prefix === "" && !all ? "-template needs -prefix or -all" : null;
+  if ([databaseOf(values), prefix, all].filter(Boolean).length > 1) return "expected only one of -db, -prefix and -all";
+  return template !== "" && prefix === "" && !all ? "-template needs -prefix or -all" : connectionError(values, given);
 }
 
 function jobOf({ values, given }: Flags): MigrationJob {
@@ -77,7 +77,7 @@ function jobOf({ values, given }: Flags): MigrationJob {
     dryRun: values["dry-run"],
     liftTimeout: values["lift-timeout"],
   };
-  if (values.prefix === "" && !values.all) return { type: "one", name: values.db, options };
+  if (values.prefix === "" && !values.all) return { type: "one", name: databaseOf(values), options };
   return { type: "many", options: { ...options, prefix: values.prefix, template: values.template || undefined } };
 }
 

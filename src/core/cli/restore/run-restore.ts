@@ -71,7 +71,7 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
   };
   if (!parsed.ok) {
     if (parsed.error.type === "error") return refuse(parsed.error.message);
-    system.writeError(`Usage: quolite restore [flags] URL\n\n${flagsText(restoreOptions)}`);
+    system.writeOut(`Usage: quolite restore [flags] URL\n\n${flagsText(restoreOptions)}`);
     return 0;
   }
   const command = restoreCommand(parsed.value);

@@ -3,7 +3,7 @@ import { liesInFuture, ReplicaReader, RestoreProgress, type RestoreTarget } from
 import { openStoreUrl, type StoreSources } from "../../backup/objects/mod.ts";
 import { createHasher, done, failed, friendlySize, goDuration, type Outcome } from "../../base/mod.ts";
 import { readNamedFile } from "../../config/mod.ts";
-import { type FileHandle, type RuntimePorts, randomHex } from "../../ports/mod.ts";
+import { FileError, type FileHandle, type Files, type RuntimePorts, randomHex } from "../../ports/mod.ts";
 import { importFileChecks } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { isUrl } from "./restore-options.ts";
@@ -83,12 +83,35 @@ async function fetchReplica(
   return done({ name: `${name} (state ${txidText(restored.value.last)})`, timeMs: restored.value.timeMs });
 }
 
+/** Returns whether a file begins as a database, a dump, or a compressed or encrypted backup does. It may be too large to read. */
+function isBackupFile(files: Files, path: string): boolean {
+  const head = new Uint8Array(32);
+  let file: FileHandle | undefined;
+  try {
+    const piped = files.readPipe?.(path);
+    if (piped) head.set(piped.subarray(0, head.length));
+    else file = files.open(path, "read");
+    file?.readAt(head, 0);
+  } catch (error) {
+    // Reading it as a configuration file reports the error.
+    if (!(error instanceof FileError)) throw error;
+  } finally {
+    file?.close();
+  }
+  const text = String.fromCharCode(...head);
+  return ["SQLite format 3", "PRAGMA ", "\x1f\x8b", "age-encryption.org"].some((start) => text.startsWith(start));
+}
+
 /** Downloads the backup that `-auto-restore` would choose. */
 async function fetchScheduled(
   path: string,
   file: FileHandle,
   { ports, sources, identity, signal }: Drill,
 ): Promise<Outcome<RestorePoint>> {
+  if (isBackupFile(ports.files, path))
+    return failed(
+      `expected a replica's URL or the configuration file of -auto-backup, but ${path} is a backup itself. To check an SQLite file, unpack it if needed and run sqlite3 FILE 'PRAGMA integrity_check'`,
+    );
   const text = readNamedFile(ports.files, path);
   if (!text.ok)
     return failed(

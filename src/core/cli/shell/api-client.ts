@@ -1,4 +1,3 @@
-import { basicHeader } from "../../auth/mod.ts";
 import { protocolTexts } from "../../base/mod.ts";
 import {
   backoffMs,
@@ -26,6 +25,7 @@ import {
   withTransferTimeout,
 } from "../../ports/mod.ts";
 import { firstWord, readStatement, statementRanges, withExplainArguments } from "../../sql/words/mod.ts";
+import { authorizationOf } from "../connection/mod.ts";
 import type { ShellSettings } from "./shell-options.ts";
 
 const redirectsMax = 21;
@@ -93,9 +93,7 @@ export class ApiClient {
     this.#ports = ports;
     this.#settings = settings;
     this.#tls = tls;
-    const [name = "", ...password] = settings.user.split(":");
-    const bearer = settings.token ? { Authorization: `Bearer ${settings.token}` } : {};
-    this.#headers = settings.user === "" ? bearer : { Authorization: basicHeader(name, password.join(":")) };
+    this.#headers = authorizationOf(settings.user, settings.token);
   }
 
   /** The node that responded last. */

@@ -1,5 +1,5 @@
 /** cli/shell: the shell, also as rqlite's: lines of SQL and dot commands for a node. */
-export { readTls, runShell } from "./run-shell.ts";
+export { runShell } from "./run-shell.ts";
 export { readScript } from "./script-file.ts";
 export { shellOptions } from "./shell-options.ts";
 export { withLineFeeds } from "./statement-lines.ts";

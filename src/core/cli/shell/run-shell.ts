@@ -1,5 +1,6 @@
 import { build, homeOf } from "../../base/mod.ts";
-import { type ClientTls, FileError, type Files, type RuntimePorts, readText } from "../../ports/mod.ts";
+import { type ClientTls, FileError, type RuntimePorts } from "../../ports/mod.ts";
+import { readTls, readToken } from "../connection/mod.ts";
 import { ApiClient, NoResponseError } from "./api-client.ts";
 import { runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
@@ -16,7 +17,7 @@ const red = (text: string): string => `\u001b[31m${text}\u001b[0m`;
 export async function runShell(ports: RuntimePorts, args: readonly string[]): Promise<0 | 1> {
   const { process: system, files } = ports;
   const isRqlite = system.program === "rqlite";
-  const commandLine = readShellOptions(args, system.env("RQLITE_HOST"), isRqlite);
+  const commandLine = readShellOptions(args, system.env("RQLITE_HOST"), isRqlite, (path) => files.exists(path));
   if (!commandLine.ok) {
     system.writeError(`${commandLine.error}\n`);
     return isRqlite ? 0 : 1;
@@ -31,10 +32,10 @@ export async function runShell(ports: RuntimePorts, args: readonly string[]): Pr
     return 0;
   }
   const { work } = value;
-  const settings = { ...value.settings, token: system.env("QUOLITE_TOKEN")?.trim() ?? "" };
+  const token = readToken(system);
   try {
-    if (/[^ -~]/.test(settings.token))
-      throw new CommandError("QUOLITE_TOKEN must be a single line of ASCII characters");
+    if (!token.ok) throw new CommandError(token.error);
+    const settings = { ...value.settings, token: token.value };
     return await converse(ports, settings, work, readTls(files, settings));
   } catch (error) {
     if (!(error instanceof FileError || error instanceof NoResponseError || error instanceof CommandError)) throw error;
@@ -143,26 +144,4 @@ async function converse(
     session.close();
     terminal.close();
   }
-}
-
-/** Returns the settings for HTTPS. Throws FileError. */
-export function readTls(
-  files: Files,
-  settings: Pick<ShellSettings, "scheme" | "insecure" | "caFile" | "certFile" | "keyFile">,
-): ClientTls | null {
-  if (settings.scheme === "http") return null;
-  const read = (path: string): string | null => {
-    if (path === "") return null;
-    const text = readText(files, path);
-    if (text === null) throw new FileError("ENOENT", `open ${path}: no such file or directory`);
-    return text;
-  };
-  const hasPair = settings.certFile !== "" && settings.keyFile !== "";
-  return {
-    cert: hasPair ? read(settings.certFile) : null,
-    key: hasPair ? read(settings.keyFile) : null,
-    authorities: read(settings.caFile),
-    trustsAnyServer: settings.insecure,
-    serverName: null,
-  };
 }

@@ -1,6 +1,8 @@
 import { databaseNameError, done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
 import type { ListedOption } from "../../config/mod.ts";
 import type { TransferTimeout } from "../../ports/mod.ts";
+import { connectionOptions, readNodeUrls, type TlsSettings } from "../connection/mod.ts";
+import { looksLikeAddress, looksLikeInput } from "./argument-kinds.ts";
 import { allModes } from "./table-text.ts";
 
 /** Option of the shell. The names, defaults and ways to write them are rqlite's. */
@@ -12,6 +14,20 @@ interface ShellOption {
   readonly placeholder?: string;
   readonly sentence: string;
   readonly choices?: readonly string[];
+  /** Its name in `migrate` and `bench`. */
+  readonly sharedName?: string;
+}
+
+function shared(sharedName: keyof typeof connectionOptions, short: string, remark = ""): ShellOption {
+  const { placeholder, sentence } = connectionOptions[sharedName];
+  // Under rqlite's name, a long option needs both dashes.
+  return {
+    short,
+    sharedName,
+    initial: "",
+    placeholder: placeholder ?? "",
+    sentence: sentence.replace(" -", " --") + remark,
+  };
 }
 
 const options = {
@@ -23,7 +39,12 @@ const options = {
     sentence: "Other nodes, for when the first can't be reached.",
   },
   scheme: { short: "s", initial: "http", sentence: "http or https.", choices: ["http", "https"] },
-  host: { short: "H", initial: "127.0.0.1", placeholder: "HOST", sentence: "Address of a node." },
+  host: {
+    short: "H",
+    initial: "127.0.0.1",
+    placeholder: "HOST",
+    sentence: "Address of a node, with or without its port.",
+  },
   port: { short: "p", initial: "4001", placeholder: "PORT", sentence: "Its HTTP port." },
   prefix: {
     short: "P",
@@ -32,14 +53,9 @@ const options = {
     sentence: "Path in front of the API's own, if a proxy adds one.",
   },
   insecure: { short: "i", initial: null, sentence: "Accept any certificate." },
-  "ca-cert": {
-    short: "c",
-    initial: "",
-    placeholder: "FILE",
-    sentence: "PEM file of the authorities that the node's certificate is checked against.",
-  },
-  "client-cert": { short: "d", initial: "", placeholder: "FILE", sentence: "PEM certificate to log in with." },
-  "client-key": { short: "k", initial: "", placeholder: "FILE", sentence: "PEM private key of --client-cert." },
+  "ca-cert": shared("ca-cert", "c"),
+  "client-cert": shared("client-cert", "d"),
+  "client-key": shared("client-key", "k"),
   user: {
     short: "u",
     initial: "",
@@ -53,12 +69,7 @@ const options = {
     placeholder: "DURATION",
     sentence: "Limit for a request, such as 10s; 0 = none.",
   },
-  url: {
-    short: "",
-    initial: "",
-    placeholder: "URL,…",
-    sentence: "Nodes, with USER:PASSWORD@ if needed; also as -url. Other options override its parts.",
-  },
+  url: shared("url", "", " Other options override its parts."),
   mode: {
     short: "m",
     initial: "",
@@ -77,12 +88,7 @@ const options = {
     initial: null,
     sentence: "End at the first error, with the exit code 1. SQL on the command line always does.",
   },
-  database: {
-    short: "d",
-    initial: "",
-    placeholder: "NAME",
-    sentence: "Named database to work in. Beside --client-key, -d stands for --client-cert unless that is given.",
-  },
+  database: shared("db", "d", " Beside --client-key, -d stands for --client-cert unless that is given."),
 } as const satisfies Readonly<Record<string, ShellOption>>;
 type OptionName = keyof typeof options;
 
@@ -105,16 +111,11 @@ export interface ShellWork {
   readonly database: string | null;
 }
 
-export interface ShellSettings {
+export interface ShellSettings extends TlsSettings {
   /** `host:port`; the first is asked first. */
   readonly hosts: readonly string[];
-  readonly scheme: "http" | "https";
   /** Begins and ends with a slash. */
   readonly prefix: string;
-  readonly insecure: boolean;
-  readonly caFile: string;
-  readonly certFile: string;
-  readonly keyFile: string;
   readonly user: string;
   /** Used if `user` is empty. */
   readonly token?: string;
@@ -127,58 +128,122 @@ type ShellCommandLine =
   | { readonly type: "help" }
   | { readonly type: "version" };
 
+/** A command line, sorted into options and the rest. */
+interface Arguments {
+  readonly given: Map<OptionName, string>;
+  readonly lines: string[];
+  headers: boolean | null;
+}
+
+const isOn = ({ given }: Arguments, name: OptionName): boolean => /^(?:true|yes|y|1)$/i.test(given.get(name) ?? "");
+
 /** Reads the command line. `hostVariable`: the environment's `RQLITE_HOST`. */
 export function readShellOptions(
   args: readonly string[],
   hostVariable: string | undefined,
   isRqlite = true,
+  exists: (path: string) => boolean = () => false,
 ): Outcome<ShellCommandLine> {
-  const known = isRqlite ? rqliteTable : table;
-  // In rqlite's shell `-d` names a certificate, which is of no use without its key.
-  const has = (flag: RegExp): boolean => args.some((token) => flag.test(token));
-  const isDatabaseShort = !isRqlite && (!has(/^(?:-[ibv]*k|--client-key)/) || has(/^--client-cert/));
-  const lines: string[] = [];
-  let headers: boolean | null = null;
-  const given = new Map<OptionName, string>();
-  for (let at = 0; at < args.length; at++) {
-    const token = args[at] ?? "";
-    if (token === "-" || token === "--") continue;
-    if (!token.startsWith("-") || (!isRqlite && /^--\s/.test(token))) {
-      // rqlite ignores other words.
-      if (!isRqlite) lines.push(token.trim());
-      continue;
-    }
-    // These are the flags of sqlite3.
-    const word = isRqlite ? "" : token.replace(/^--?/, "");
-    if (/^(?:no)?headers?$/.test(word)) {
-      headers = word.startsWith("h");
-      continue;
-    }
-    const long = allModes.some((mode) => mode === word)
-      ? `--mode=${word}`
-      : /^(?:bail$|separator(?:=|$))/.test(word) || isUrlOption(word, args[at + 1])
-        ? `--${word}`
-        : token;
-    const found = long.startsWith("--")
-      ? readLong(long, known)
-      : readShort(token, isDatabaseShort ? withoutCert : known);
-    if (!found.ok) return found;
-    for (const { name, value } of found.value) {
-      if (value !== null) given.set(name, value);
-      else if (options[name].initial === null) given.set(name, "true");
-      else given.set(name, args[++at] ?? "");
-    }
+  const sorted = sortArguments(args, isRqlite);
+  if (!sorted.ok) return sorted;
+  if (isOn(sorted.value, "help")) {
+    // In psql and mysql, `-h` names the host.
+    const hasHost = sorted.value.lines.some((line) => args[args.indexOf(line) - 1] === "-h" && !looksLikeInput(line));
+    return hasHost
+      ? failed('ERR! -h prints the help. To name a host, write quolite sql -H HOST "SQL"')
+      : done({ type: "help" });
   }
-  const isOn = (name: OptionName): boolean => /^(?:true|yes|y|1)$/i.test(given.get(name) ?? "");
-  if (isOn("help")) return done({ type: "help" });
-  if (isOn("version")) return done({ type: "version" });
-  const implied = readUrls(given.get("url"));
+  if (isOn(sorted.value, "version")) return done({ type: "version" });
+  const mistake = isRqlite ? null : misplacedArgument(sorted.value, exists);
+  if (mistake !== null) return failed(`ERR! ${mistake}`);
+  const settings = settingsOf(sorted.value, hostVariable);
+  if (!settings.ok) return settings;
+  const work = workOf(sorted.value);
+  return work.ok ? done({ type: "run", work: work.value, settings: settings.value }) : work;
+}
+
+function sortArguments(args: readonly string[], isRqlite: boolean): Outcome<Arguments> {
+  // In rqlite's shell `-d` names a certificate, which is of no use without its key.
+  const spelled = args.map((token, at) => (isRqlite ? token : longForm(token, args[at + 1])));
+  const has = (flag: RegExp): boolean => spelled.some((token) => flag.test(token));
+  const known = isRqlite ? rqliteTable : table;
+  const isDatabaseShort = !isRqlite && (!has(/^(?:-[ibv]*k|--client-key)/) || has(/^--client-cert/));
+  const letters = isDatabaseShort ? withoutCert : known;
+  const sorted: Arguments = { given: new Map(), lines: [], headers: null };
+  for (let at = 0; at < args.length; at++) {
+    const token = spelled[at] ?? "";
+    if (takeOther(sorted, token, isRqlite)) continue;
+    const found = token.startsWith("--") ? readLong(token, known) : readShort(token, letters);
+    if (!found.ok) return found;
+    for (const { name, value } of found.value)
+      sorted.given.set(name, value ?? (options[name].initial === null ? "true" : (args[++at] ?? "")));
+  }
+  return done(sorted);
+}
+
+/** Takes an argument that is no option of the table. Returns false for any other. */
+function takeOther(sorted: Arguments, token: string, isRqlite: boolean): boolean {
+  if (token === "-" || token === "--") return true;
+  // rqlite ignores other words.
+  if (isRqlite) return !token.startsWith("-");
+  if (/^--?(?:no)?headers?$/.test(token)) sorted.headers = !token.includes("no");
+  else if (!token.startsWith("-") || /^--\s/.test(token)) sorted.lines.push(token.trim());
+  else return false;
+  return true;
+}
+
+/**
+ * Gives a whole name its second dash. Such a name can also be a letter with its value: `-db` is `-d b`, and `-url` is `-u rl`. It keeps that
+ * meaning unless the next argument can only be its value, because the shell would fail to run it.
+ */
+function longForm(token: string, next: string | undefined): string {
+  const [, word = "", attached = ""] = /^--?([\w-]+)(=.*)?$/s.exec(token) ?? [];
+  if (attached === "" && allModes.some((mode) => mode === word)) return `--mode=${word}`;
+  const [name, option] = table.find(([own, { sharedName }]) => own === word || sharedName === word) ?? [];
+  if (option === undefined) return token;
+  const isAmbiguous = option.initial !== null && /^-[acdu]/.test(token);
+  const hasValue = attached !== "" || (next !== undefined && !next.startsWith("-") && !looksLikeInput(next));
+  return isAmbiguous && !hasValue ? token : `--${name}${attached}`;
+}
+
+/** Options that may have no effect, so that SQL in place of their value would be dropped without an error. */
+const silentOptions = ["ca-cert", "client-cert", "client-key", "alternatives"] as const;
+
+/** Returns an error for an argument in the place where another program's shell takes it. It quotes no URL, which may have a password. */
+function misplacedArgument({ given, lines }: Arguments, exists: (path: string) => boolean): string | null {
+  const name = silentOptions.find((one) => looksLikeInput(given.get(one) ?? "") && !exists(given.get(one) ?? ""));
+  if (name !== undefined)
+    return `-${options[name].short} (--${name}) expects ${options[name].placeholder}, found SQL or a command. To run it, write quolite sql "SQL"`;
+  const [first = ""] = lines;
+  if (/^\S+\.(?:db|sqlite3?)$/.test(first))
+    return `this shell connects to a node and can't open files. To replace the node's database with it: quolite sql '.restore ${first}'`;
+  if (lines.some((line) => line.includes(":") && looksLikeAddress(line) && !/\s/.test(line)))
+    return "expected SQL or a command, found an address. To connect to it, write quolite sql -url URL";
+  const isUrl = given.get("host")?.includes("://") && !given.has("alternatives");
+  return isUrl ? "-H expects a host, found a URL. Write quolite sql -url URL" : null;
+}
+
+function workOf(sorted: Arguments): Outcome<ShellWork> {
+  const { given, lines, headers } = sorted;
+  const mode = allModes.find((name) => name === given.get("mode")) ?? null;
+  if (mode === null && given.has("mode")) return failed(`ERR! --mode must be one of ${allModes.join(", ")}`);
+  const database = given.get("database") ?? null;
+  const nameError = database === null ? null : databaseNameError(database);
+  if (nameError !== null) return failed(`ERR! ${nameError}`);
+  const separator = given.get("separator")?.replace(/^\\t$/, "\t") ?? null;
+  if (mode === "csv" && separator !== null && !/^[^\w"'.+\-\r\n]$/.test(separator))
+    return failed("ERR! the separator of CSV must be one character such as ; or |");
+  return done({ lines, mode, headers, separator, bails: isOn(sorted, "bail") || lines.length > 0, database });
+}
+
+function settingsOf(sorted: Arguments, hostVariable: string | undefined): Outcome<ShellSettings> {
+  const implied = readUrls(sorted.given.get("url"));
   if (!implied.ok) return implied;
-  for (const [name, text] of implied.value) given.set(name, given.get(name) ?? text);
+  const given = new Map([...implied.value, ...sorted.given]);
   const isPlaced = given.has("host") || given.has("port") || given.has("scheme");
-  const variable = isPlaced || hostVariable === undefined ? null : readHostVariable(hostVariable);
-  if (variable !== null && !variable.ok) return variable;
-  const place = variable?.value ?? {};
+  const variable = isPlaced || hostVariable === undefined ? done(splitHost(sorted)) : readHostVariable(hostVariable);
+  if (!variable.ok) return variable;
+  const place = variable.value;
   const value = (name: OptionName): string => given.get(name) ?? options[name].initial ?? "";
   const scheme = place.scheme ?? value("scheme");
   if (scheme !== "http" && scheme !== "https") return failed(`unsupported protocol ${scheme}`);
@@ -188,37 +253,27 @@ export function readShellOptions(
   const timeout = value("http-timeout");
   const duration = parseGoDuration(/^\d+$/.test(timeout) ? `${timeout}s` : timeout);
   if (!duration.ok) return failed(`ERR! time: invalid duration ${JSON.stringify(timeout)}`);
-  const mode = allModes.find((name) => name === given.get("mode")) ?? null;
-  if (mode === null && given.has("mode")) return failed(`ERR! --mode must be one of ${allModes.join(", ")}`);
-  if (/^\S+\.(?:db|sqlite3?)$/.test(lines[0] ?? ""))
-    return failed(
-      `ERR! this shell connects to a node and can't open files. To replace the node's database with it: quolite sql '.restore ${lines[0]}'`,
-    );
-  const database = given.get("database") ?? null;
-  const nameError = database === null ? null : databaseNameError(database);
-  if (nameError !== null) return failed(`ERR! ${nameError}`);
-  const separator = given.get("separator")?.replace(/^\\t$/, "\t") ?? null;
-  if (mode === "csv" && separator !== null && !/^[^\w"'.+\-\r\n]$/.test(separator))
-    return failed("ERR! the separator of CSV must be one character such as ; or |");
   const alternatives = value("alternatives").split(",");
   return done({
-    type: "run",
-    work: { lines, mode, headers, separator, bails: isOn("bail") || lines.length > 0, database },
-    settings: {
-      hosts: [
-        joinHostPort(place.host ?? value("host"), port),
-        ...alternatives.map((text) => text.trim()).filter((text) => text !== ""),
-      ],
-      scheme,
-      prefix: `/${value("prefix")}/`.replace(/\/+/g, "/"),
-      insecure: isOn("insecure"),
-      caFile: value("ca-cert"),
-      certFile: value("client-cert"),
-      keyFile: value("client-key"),
-      user: value("user"),
-      timeout: { of: given.has("http-timeout") ? "duration" : "silence", limitMs: Number(duration.value) / 1e6 },
-    },
+    hosts: [
+      joinHostPort(place.host ?? value("host"), port),
+      ...alternatives.map((text) => text.trim()).filter((text) => text !== ""),
+    ],
+    scheme,
+    prefix: `/${value("prefix")}/`.replace(/\/+/g, "/"),
+    insecure: isOn(sorted, "insecure"),
+    caFile: value("ca-cert"),
+    certFile: value("client-cert"),
+    keyFile: value("client-key"),
+    user: value("user"),
+    timeout: { of: given.has("http-timeout") ? "duration" : "silence", limitMs: Number(duration.value) / 1e6 },
   });
+}
+
+/** Reads `-H HOST:PORT`. As with `--url`, `-p` overrides the port. */
+function splitHost({ given }: Arguments): Place {
+  const [, host, port] = /^(\[.*\]|[^:]+):(\d+)$/.exec(given.get("host") ?? "") ?? [];
+  return host === undefined ? {} : { host, port: given.get("port") ?? port };
 }
 
 /** An option on the command line. Null: its value is the next word, unless it is a flag. */
@@ -250,43 +305,21 @@ function readShort(token: string, table: Table): Outcome<readonly Given[]> {
   return done(found);
 }
 
-/** Before SQL, a command or another option, `-url` is `-u` with the user `rl`. */
-const isUrlOption = (word: string, next: string | undefined): boolean =>
-  word.startsWith("url=") || (word === "url" && next !== undefined && looksLikeAddress(next));
-
-/** Ways in which an address can begin, but a statement can't. A bare word may be a statement, such as VACUUM. */
-const addressStarts = {
-  scheme: /^\w+:\/\//,
-  login: /^[\w.%-]+:\S*@/,
-  hostAndPort: /^\w[\w.@,-]*(?<![,-]):\d+(?:$|[,/])/,
-  domain: /^\w[\w.@,-]*\.[a-zA-Z]+(?:$|[,/])/,
-  ipAddress: /^\d+\.|^\[/,
-} as const;
-
-/** An empty text is most likely an unset variable. */
-const looksLikeAddress = (text: string): boolean =>
-  text === "" || Object.values(addressStarts).some((start) => start.test(text));
-
 /** Returns the options that the value of `--url` stands for. */
 function readUrls(text: string | undefined): Outcome<readonly (readonly [OptionName, string])[]> {
   if (text === undefined) return done([]);
-  const parse = (address: string): URL => new URL(address.includes("://") ? address : `http://${address.trim()}`);
+  const urls = readNodeUrls(text);
+  if (!urls.ok) return failed(`ERR! ${urls.error}`);
+  const { first, others, user } = urls.value;
   const portOf = ({ port, protocol }: URL): string => port || (protocol === "https:" ? "443" : "80");
-  const [first = "", ...others] = text.split(",");
-  try {
-    const url = parse(first);
-    const alternatives = others.map(parse).map((other) => joinHostPort(other.hostname, portOf(other)));
-    return done([
-      ["scheme", url.protocol.slice(0, -1)],
-      ["host", url.hostname],
-      ["port", portOf(url)],
-      ["prefix", url.pathname],
-      ["user", url.username && decodeURIComponent(`${url.username}:${url.password}`)],
-      ["alternatives", alternatives.join()],
-    ]);
-  } catch {
-    return failed("ERR! --url must be an address such as http://localhost:4001, or several with commas between them");
-  }
+  return done([
+    ["scheme", first.protocol.slice(0, -1)],
+    ["host", first.hostname],
+    ["port", portOf(first)],
+    ["prefix", first.pathname],
+    ["user", user],
+    ["alternatives", others.map((other) => joinHostPort(other.hostname, portOf(other))).join()],
+  ]);
 }
 
 interface Place {
@@ -310,11 +343,12 @@ export const shellOptions = listed(table);
 
 /** Of two options with one letter, the later has it. */
 function listed(known: Table): readonly ListedOption[] {
-  return known.map(([name, { short, initial, placeholder, ...rest }]) => ({
+  return known.map(([name, { short, sharedName, initial, placeholder, ...rest }]) => ({
     ...rest,
     names: [
       ...(short !== "" && known.findLast(([, other]) => other.short === short)?.[0] === name ? [`-${short}`] : []),
       `--${name}`,
+      ...(sharedName === undefined || known === rqliteTable ? [] : [`-${sharedName}`]),
     ],
     placeholder: initial === null ? null : (placeholder ?? "VALUE"),
     initialText: initial ?? "",

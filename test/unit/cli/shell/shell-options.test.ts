@@ -104,3 +104,44 @@ test.each(["", "http://", "http://db:port", "http://a:%@db"])("the address %j is
     error: expect.stringContaining("--url must be"),
   });
 });
+
+test.each<[string[], object]>([
+  [["-db", "acme", "SELECT 1"], { work: { database: "acme", lines: ["SELECT 1"] } }],
+  [["-db", "release-2"], { work: { database: "release-2" } }],
+  [["-db=vacuum"], { work: { database: "vacuum" } }],
+  [["--db", "vacuum"], { work: { database: "vacuum" } }],
+  [["-database", "acme"], { work: { database: "acme" } }],
+  [["-db", "VACUUM"], { work: { database: "b", lines: ["VACUUM"] } }],
+  [["-db", ".tables"], { work: { database: "b" } }],
+  [["-db", "-csv"], { work: { database: "b", mode: "csv" } }],
+  [["-db"], { work: { database: "b" } }],
+  [["-dbeta"], { work: { database: "beta" } }],
+  [["-ca-cert", "./ca.pem"], { settings: { caFile: "./ca.pem" }, work: { lines: [] } }],
+  [
+    ["-client-cert", "c", "-client-key", "k", "-d", "a"],
+    { settings: { certFile: "c", keyFile: "k" }, work: { database: "a" } },
+  ],
+  [["-c", "update.pem"], { settings: { caFile: "update.pem" } }],
+  [["-c", "release ca"], { settings: { caFile: "release ca" } }],
+  [["-separator", "-db", "x"], { work: { separator: "-db" } }],
+  [["-H", "db:4005"], { settings: { hosts: ["db:4005"] } }],
+  [["-host", "[::1]:4005", "-port", "1"], { settings: { hosts: ["[::1]:1"] } }],
+  [["-H", "db", "SELECT 1", "-h"], { type: "help" }],
+])("quolite sql reads %j", (args, value) => {
+  expect(readShellOptions(args, undefined, false, (path) => path === "release ca")).toMatchObject({ value });
+});
+
+test.each([
+  [["-c", "DELETE FROM t"], 'quolite sql "SQL"'],
+  [["-cvacuum"], 'quolite sql "SQL"'],
+  [["-c", ".tables"], 'quolite sql "SQL"'],
+  [["-a", "/* all */ DELETE FROM t"], 'quolite sql "SQL"'],
+  [["-h", "db", "SELECT 1"], "-H HOST"],
+  [["-h", "10.0.0.1"], "-H HOST"],
+  [["http://db:4001"], "-url URL"],
+  [["db:4001", "SELECT 1"], "-url URL"],
+  [["-H", "https://db"], "-url URL"],
+])("quolite sql %j advises %s, and rqlite accepts it", (args, advice) => {
+  expect(readShellOptions(args, undefined, false)).toMatchObject({ error: expect.stringContaining(advice) });
+  expect(readShellOptions(args, undefined).ok).toBe(true);
+});

@@ -1,0 +1,92 @@
+/** Tests the commands' shared options and their messages, with a node in this process. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { runQuolite } from "../../../src/core/cli/mod.ts";
+import type { HttpClient, Process } from "../../../src/core/ports/mod.ts";
+import { open, ports } from "../../support/this-runtime.ts";
+
+const db = await open({ memory: true });
+const dir = mkdtempSync(join(tmpdir(), "quolite-commands-"));
+afterAll(() => db.close().finally(() => rmSync(dir, { recursive: true })));
+function file(name: string, text: string): string {
+  writeFileSync(join(dir, name), text);
+  return join(dir, name);
+}
+
+/** `seen` has the origin, credentials and authorities of the command's requests. */
+async function run(...commandLine: string[]) {
+  const result = { code: -1, out: "", error: "", seen: new Set<string>() };
+  const request: HttpClient["request"] = async ({ method, url, headers, body, tls }) => {
+    result.seen.add(`${new URL(url).origin} ${new Headers(headers).get("authorization")} ${tls?.authorities}`);
+    const response = await db.fetch(url, { method, body } as RequestInit);
+    return {
+      status: response.status,
+      statusText: "",
+      headers: new Map(response.headers),
+      body: response.body ?? new Blob([]).stream(),
+    };
+  };
+  const process: Process = {
+    ...ports.process,
+    program: "quolite",
+    commandLine,
+    env: (name) => (name === "QUOLITE_TOKEN" ? "secret" : undefined),
+    onSignal: () => undefined,
+    writeOut(text) {
+      result.out += text;
+      return true;
+    },
+    writeError(text) {
+      result.error += text;
+    },
+    exit(code) {
+      result.code = code;
+      throw new Error("exited");
+    },
+  };
+  await expect(runQuolite({ ...ports, process, httpClient: { ...ports.httpClient, request } })).rejects.toThrow(
+    "exited",
+  );
+  return result;
+}
+
+test.each([
+  ["-db", "acme"],
+  ["-d", "globex"],
+])("migrate, bench and sql take -url, %s, -ca-cert and QUOLITE_TOKEN", async (flag, name) => {
+  await db.fetch(`/databases/${name}`, { method: "POST" });
+  file("1.sql", "CREATE TABLE notes(text)");
+  const options = ["-url", "https://127.0.0.1:1", flag, name, "-ca-cert", file("ca.pem", "PEM")];
+  const expected = { code: 0, seen: new Set(["https://127.0.0.1:1 Bearer secret PEM"]) };
+  const insert = "INSERT INTO notes VALUES(1)";
+  expect(await run("migrate", ...options, dir)).toMatchObject(expected);
+  expect(await run("bench", ...options, "-o", insert, "-n", "2", insert)).toMatchObject(expected);
+  expect(await run("sql", ...options, "-list", "SELECT count(*) FROM notes")).toMatchObject({
+    ...expected,
+    out: "3\n",
+  });
+});
+
+test.each(["-fk", "bench", "restore", "repair"])("quolite %s --help prints to stdout", async (word) => {
+  const out = expect.stringContaining(`Usage: quolite ${word === "-fk" ? "[flags]" : word}`);
+  expect(await run(word, "--help")).toMatchObject({ code: 0, out, error: "" });
+});
+
+const backup = file("app.db", "SQLite format 3\0");
+
+test.each([
+  ["168h for 7 days", 2, ["-replicate-retention", "7d"]],
+  ["such as 30s", 2, ["-db-timeout", "30"]],
+  ["Raft address as HOST:PORT", 1, ["-join", "http://127.0.0.1:1"]],
+  ["expected the data directory", 2, ["check", backup]],
+  ["is a backup itself", 1, ["restore", "-verify", backup]],
+  ["not a valid configuration file", 1, ["restore", "-verify", file("backup.json", "{")]],
+  ["-d must not be empty", 2, ["bench", "-d", "", "SELECT 1"]],
+  ["only one of -a and -url", 2, ["bench", "-a", "a:1", "-url", "b:1", "SELECT 1"]],
+  ["expected one database", 2, ["migrate", "-d", "a", "-db", "b", dir]],
+  ["only one of -db, -prefix and -all", 2, ["migrate", "-d", "a", "-all", dir]],
+])("a wrong command line is told: %s", async (text, code, args) => {
+  expect(await run(...args)).toMatchObject({ code, out: "", error: expect.stringContaining(text) });
+});
