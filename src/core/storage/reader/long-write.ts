@@ -22,6 +22,7 @@ import {
   createJob,
   failureOf,
   foreignKeysIn,
+  isOpen,
   type Job,
   RequestKeys,
   RowCapture,
@@ -94,7 +95,7 @@ export class LongWrite {
     const job = createJob(withDefaultTimeout(request, this.#parts, "writer"), parsed.value);
     let attempt: Attempt = "undone";
     // A request with an idempotency key runs once more, to store its failure.
-    while (attempt === "undone" && !job.final)
+    while (attempt === "undone" && isOpen(job.state))
       attempt = this.#attempt(job, this.#parts.spares.pop() ?? (await this.#parts.loadWriter()), at);
     freeIfLong(request.body);
     if (attempt === null) return null;

@@ -23,6 +23,8 @@ export class RequestLimit implements RunLimit {
   stopAtMs = 0;
   /** True once it has reached `stopAtMs`. */
   isSlow = false;
+  /** True once the writer has told the request to stop, so that it runs beside the writer instead. */
+  isDisplaced = false;
 
   /** Starts the timer. A `dbTimeoutMs` of 0 means no timeout. */
   constructor(parts: LimitParts, cancelToken: CancelToken, dbTimeoutMs = 0) {

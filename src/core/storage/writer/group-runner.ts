@@ -14,16 +14,21 @@ import {
   failureOf,
   foreignKeysIn,
   hasHugeBody,
+  isolate,
   type Job,
   mayRestart,
   packJob,
+  postpone,
   repliesOf,
+  restartOf,
   settle,
   settleFailure,
+  settleLogged,
   stoppedResult,
   withIndex,
 } from "./job.ts";
 import { type JobParts, JobRunner } from "./job-runner.ts";
+import { isOpen, mayShare, nextStep, type SharedTransaction } from "./job-state.ts";
 import { commitPages } from "./log-tail.ts";
 import type { Writer } from "./writer.ts";
 
@@ -60,6 +65,11 @@ interface Group {
   isSlow?: boolean;
 }
 
+/** `next` is the index of the first job after the stretch. One that was rolled back begins again. */
+type StretchEnd = { readonly type: "done"; readonly next: number } | { readonly type: "rolled-back" };
+
+const rolledBack: StretchEnd = { type: "rolled-back" };
+
 /** A request that runs this long behind others of its group is stopped, and the main thread restarts it at the head of a new group. */
 const slowMs = 1_000;
 /** The same limit in a group that has had a slow request, so that further ones don't waste a second each. */
@@ -76,6 +86,10 @@ const isNested = ({ request }: Job): boolean =>
 /** The default database's `foreign_keys` setting for a request. Users' foreign keys must not act on the catalog of databases. */
 const foreignKeysFor = (job: Job): boolean | null =>
   job.request.endpoint === "catalog" || job.request.endpoint === "commit" ? false : foreignKeysIn(job);
+
+/** Whether a group's first request, which has just run, was slow and is followed by one that may roll it back. */
+const hasSlowHead = ([first, second]: readonly Job[]): boolean =>
+  second !== undefined && isOpen(second.state) && (first?.limit?.elapsedMs ?? 0) >= slowMs;
 
 /**
  * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split into
@@ -122,32 +136,34 @@ export class GroupRunner {
   #finish(group: Group): GroupResult | null {
     const { jobs, frames, answers } = group;
     try {
-      while (group.from < jobs.length) group.from = this.#runStretch(group);
+      while (group.from < jobs.length) {
+        const end = this.#runStretch(group);
+        if (end.type === "done") group.from = end.next;
+      }
     } catch (error) {
       if (!(error instanceof SqliteCrash)) throw error;
       this.#undoCrashed(group, error);
       return null;
     }
     this.#group = null;
+    return { frames, answers, results: this.#pack(jobs) };
+  }
+
+  #pack(jobs: readonly Job[]): PackedResults {
     const returned: NonNullable<PackedResults["returned"]>[number][] = [];
     for (const job of jobs) {
       const { id, body, endpoint, forwardId, options } = job.request;
       packJob(this.#packer, job);
-      const runsAgain = job.isDisplaced || job.isPostponed || job.limit?.isSlow === true;
+      const runsAgain = job.state.type === "requeued" || restartOf(job) !== null;
       if (runsAgain) this.#parts.collector?.retract(job.attempt);
       if (endpoint === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
-      if (
-        forwardId === null ||
-        options.idempotencyKey !== undefined ||
-        job.isPostponed ||
-        job.result.type === "stopped"
-      )
+      if (forwardId === null || options.idempotencyKey !== undefined || job.result.type === "stopped")
         returned.push({ id, body });
       else freeBytes(body);
     }
     const results = this.#jobs.withUses(this.#packer.take());
-    return { frames, answers, results: returned.length === 0 ? results : { ...results, returned } };
+    return returned.length === 0 ? results : { ...results, returned };
   }
 
   /** Rolls back the stretch in which SQLite crashed. Rethrows the crash if no request can be blamed for it. */
@@ -160,9 +176,9 @@ export class GroupRunner {
       return;
     }
     // The crash happened in a COMMIT shared by several requests. Rerun each with its own COMMIT to find the cause.
-    const suspects = jobs.filter((job) => job.limit !== null && !job.final && !job.alone);
+    const suspects = jobs.filter((job) => job.limit !== null && mayShare(job.state));
     if (suspects.length === 0) throw crash;
-    for (const job of suspects) job.alone = true;
+    for (const job of suspects) isolate(job);
   }
 
   #failCrashed(job: Job, crash: SqliteCrash): void {
@@ -170,9 +186,9 @@ export class GroupRunner {
     const { parts } = job.body;
     const place = parts === undefined ? 0 : (this.#writer.named.runner ?? this.#writer.runner).batchIndex;
     const message = isAborted ? abortMessageOf(job) : `${crash.message}; nothing of this request was written`;
-    if (job.isDisplaced || (isAborted && job.limit?.stopReason() === "stopped")) settle(job, stoppedResult);
+    if (job.limit?.isDisplaced || (isAborted && job.limit?.stopReason() === "stopped")) settle(job, stoppedResult);
     // Queued writes (`BatchLimit`) and requests with a `db_timeout` get their full time limit only when they run alone.
-    else if (isAborted && !job.alone && (parts !== undefined || job.groupAttempt !== null)) job.alone = true;
+    else if (isAborted && mayShare(job.state) && (parts !== undefined || job.groupAttempt !== null)) isolate(job);
     else if (parts === undefined)
       settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message), true);
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
@@ -193,53 +209,70 @@ export class GroupRunner {
     else settle(job, refusedBody(parsed.error));
     // With only one commit to make, a `GroupAttempt` could only waste time.
     const { dbTimeoutMs, transaction } = request.options;
-    job.alone ||= dbTimeoutMs > 0 && groupSize === 1 && (transaction || job.body.statements.length === 1);
+    if (dbTimeoutMs > 0 && groupSize === 1 && (transaction || job.body.statements.length === 1)) isolate(job);
     return job;
   }
 
-  /** Runs one stretch, starting at `group.from`. Returns the start of the next one, or `from` again after a rollback. */
-  #runStretch(group: Group): number {
-    const { jobs, from } = group;
-    const first = jobs[from];
+  /** Runs one stretch, starting at `group.from`. */
+  #runStretch(group: Group): StretchEnd {
+    const first = group.jobs[group.from];
     const changes = defaultChangesOf(first);
-    if (first !== undefined && changes !== null) {
-      this.#takeTransaction(first, changes, group);
-      return from + 1;
-    }
-    const { connection } = this.#writer;
-    group.before = connection.counters();
-    let isOpen = false;
-    let foreignKeys: boolean | null = null;
-    let next = from;
-    for (; next < jobs.length; next++) {
-      const job = jobs[next];
-      if (job === undefined || job.final) continue;
-      // Commit a slow first request now, because a later one may roll the stretch back.
-      if (next === 1 && isOpen && (first?.limit?.elapsedMs ?? 0) >= slowMs) return this.#commit(group, 1) ? 1 : from;
-      if (job.alone || (isOpen && foreignKeysFor(job) !== foreignKeys)) break;
-      const limit = this.#begin(job, group);
-      if (limit === null) continue;
-      if (!isOpen) {
-        foreignKeys = foreignKeysFor(job);
-        connection.setForeignKeys(foreignKeys);
-        this.#beginTransaction();
-        isOpen = true;
+    if (first === undefined || changes === null) return this.#runJobs(group);
+    this.#takeTransaction(first, changes, group);
+    return { type: "done", next: group.from + 1 };
+  }
+
+  /** Runs a stretch that needs the writer's connection. */
+  #runJobs(group: Group): StretchEnd {
+    const { jobs } = group;
+    group.before = this.#writer.connection.counters();
+    let transaction: SharedTransaction | null = null;
+    for (let at = group.from; at < jobs.length; at++) {
+      const job = present(jobs[at], "the job is in its group");
+      switch (nextStep(transaction, job.state, foreignKeysFor(job))) {
+        case "skip":
+          break;
+        case "commit-first":
+          return this.#commit(group, at);
+        case "run-alone":
+          return this.#finishAlone(job, group, at);
+        case "run": {
+          const limit = this.#begin(job, group);
+          if (limit === null) break;
+          transaction ??= this.#beginShared(foreignKeysFor(job));
+          const end = this.#runShared(job, group, at, limit);
+          if (end !== null) return end;
+          if (at === 0 && hasSlowHead(jobs)) transaction = { foreignKeys: foreignKeysFor(job), isSlow: true };
+        }
       }
-      if (!this.#leaveFor(job.request.options.database, group, next)) return from;
-      const outcome = this.#runJob(job, group, "group", limit);
-      if (outcome.type === "move") {
-        job.alone = true;
-        if (!outcome.touched && connection.inTransaction) break;
-      } else if (job.result.type !== "stopped") continue;
-      else job.final = true;
-      this.#undo(group.before);
-      return from;
     }
-    if (isOpen) return this.#commit(group, next) ? next : from;
-    const job = jobs[next];
-    if (defaultChangesOf(job) !== null) return next;
-    while (job?.final === false) this.#runAlone(job, group);
-    return next + 1;
+    return transaction === null ? { type: "done", next: jobs.length } : this.#commit(group, jobs.length);
+  }
+
+  #beginShared(foreignKeys: boolean | null): SharedTransaction {
+    this.#writer.connection.setForeignKeys(foreignKeys);
+    this.#beginTransaction();
+    return { foreignKeys, isSlow: false };
+  }
+
+  /** Runs a request in the stretch's transaction. Returns null if the stretch continues. */
+  #runShared(job: Job, group: Group, at: number, limit: RequestLimit): StretchEnd | null {
+    if (!this.#leaveFor(job.request.options.database, group, at)) return rolledBack;
+    const outcome = this.#runJob(job, group, "group", limit);
+    if (outcome.type === "move") {
+      isolate(job);
+      if (!outcome.touched && this.#writer.connection.inTransaction) return this.#commit(group, at);
+    } else if (job.result.type === "stopped") settle(job, stoppedResult);
+    else return null;
+    this.#undo(group.before);
+    return rolledBack;
+  }
+
+  #finishAlone(job: Job, group: Group, at: number): StretchEnd {
+    // A session's pages form the next stretch.
+    if (defaultChangesOf(job) !== null) return { type: "done", next: at };
+    while (isOpen(job.state)) this.#runAlone(job, group);
+    return { type: "done", next: at + 1 };
   }
 
   /** Runs a request on its own. Its statements commit as they would on a private connection, but still form one log entry. */
@@ -257,7 +290,7 @@ export class GroupRunner {
       const committed = this.#writer.connection.run("COMMIT");
       if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);
     }
-    if (isUndone || job.final) this.#undo(group.before);
+    if (isUndone || !isOpen(job.state)) this.#undo(group.before);
     else this.#append([job], group);
   }
 
@@ -273,7 +306,7 @@ export class GroupRunner {
   #leaveFor(database: string | undefined, group: Group, next: number): boolean {
     const { current } = this.#writer.named;
     if (current === database || this.#jobs.commitNamed()) return true;
-    for (const job of group.jobs.slice(group.from, next)) job.alone ||= job.request.options.database === current;
+    for (const job of group.jobs.slice(group.from, next)) if (job.request.options.database === current) isolate(job);
     this.#undo(group.before);
     return false;
   }
@@ -299,17 +332,17 @@ export class GroupRunner {
     if (commitPages(this.#storage, job, changes)) this.#append([job], group);
   }
 
-  /** Commits the stretch's outer transaction. Returns false if it was rolled back instead, and the requests must run alone. */
-  #commit(group: Group, next: number): boolean {
-    if (!this.#leaveFor(undefined, group, next)) return false;
-    const ran = group.jobs.slice(group.from, next).filter((job) => !job.final);
+  /** Commits the stretch's outer transaction. If it is rolled back instead, the requests must run alone. */
+  #commit(group: Group, next: number): StretchEnd {
+    if (!this.#leaveFor(undefined, group, next)) return rolledBack;
+    const ran = group.jobs.slice(group.from, next).filter((job) => isOpen(job.state));
     if (this.#jobs.commitDefault(ran)) {
       // Preparing the request that ended the stretch may have changed a connection setting.
       this.#writer.connection.resetState();
-      if (this.#append(ran, group)) return true;
+      if (this.#append(ran, group)) return { type: "done", next };
     } else this.#undo(group.before);
-    for (const job of ran) job.alone = true;
-    return false;
+    for (const job of ran) isolate(job);
+    return rolledBack;
   }
 
   /**
@@ -331,10 +364,7 @@ export class GroupRunner {
       if (answers.length > 0) group.answers.push({ index: appended.value.index, bytes: answers });
     }
     const index = appended.value?.index ?? this.#storage.lastIndex;
-    for (const job of ran) {
-      job.isLogged = true;
-      settle(job, withIndex(job, index));
-    }
+    for (const job of ran) settleLogged(job, withIndex(job, index));
     return true;
   }
 
@@ -352,15 +382,16 @@ export class GroupRunner {
   /** Starts a request and returns its time limit. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
   #begin(job: Job, { jobs, resultBytes, isSlow }: Group): RequestLimit | null {
     const { cancelToken, options } = job.request;
-    job.isPostponed = this.#jobs.mustWait(job, resultBytes);
-    if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
+    const isPostponed = this.#jobs.mustWait(job, resultBytes);
+    if (job.limit === null && !isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
     // Neither a run that was rolled back nor the requests since then count against `db_timeout`.
     else if (options.dbTimeoutMs > 0) job.limit?.expireAt(job.limit.elapsedMs + options.dbTimeoutMs);
     if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.dbTimeoutMs, 5 * slowMs))
       job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
-    if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
-    settle(job, stoppedResult);
+    if (!isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
+    if (isPostponed) postpone(job);
+    else settle(job, stoppedResult);
     return null;
   }
 }

@@ -27,7 +27,7 @@ import {
   StatementDeadline,
   sizeOf,
 } from "../work/mod.ts";
-import { createJob, type Job, packJob, repliesOf, settle, withIndex } from "./job.ts";
+import { createJob, type Job, packJob, repliesOf, settleLogged, withIndex } from "./job.ts";
 import { commitPages, LogTail } from "./log-tail.ts";
 import { RequestKeys } from "./request-keys.ts";
 import { RowCapture } from "./row-capture.ts";
@@ -177,7 +177,7 @@ export class InlineWriter {
     this.#keys.enter(term);
     const pack = (index: LogIndex): undefined => {
       for (const job of jobs) {
-        settle(job, withIndex(job, index));
+        settleLogged(job, withIndex(job, index));
         packJob(this.#packer, job);
       }
     };
@@ -199,7 +199,10 @@ export class InlineWriter {
     if (changes.pgnos.includes(1)) this.#closeWriter(state);
     else state.writer?.outdate(state.counters);
     const job = createJob(request);
-    const pack = (): undefined => void packJob(this.#packer, job);
+    const pack = (): undefined => {
+      settleLogged(job, job.result);
+      packJob(this.#packer, job);
+    };
     const isDone =
       commitPages(appender, job, changes) &&
       this.#log(ticket, term, repliesOf([job]), inlineWrite.changedBytesMax, pack);

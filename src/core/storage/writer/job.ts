@@ -1,10 +1,10 @@
-import { assert, hugeBodyBytes, type LogIndex } from "../../base/mod.ts";
+import { AssertionError, assert, hugeBodyBytes, type LogIndex } from "../../base/mod.ts";
 import { decodeRecord, type TransactionRecord } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import {
   isAutomatic,
-  type JsonReply,
   liftedTimeoutMs,
+  type Move,
   move,
   namingLimit,
   type RunResult,
@@ -22,8 +22,9 @@ import {
   type WorkRequest,
 } from "../work/mod.ts";
 import type { GroupAttempt } from "./group-attempt.ts";
+import { isOpen, type JobState } from "./job-state.ts";
 
-/** One write request of a group. Rerunning it replaces its result, unless `final` is set. */
+/** One write request of a group. */
 export interface Job {
   readonly request: WorkRequest;
   /** The rules by which its statements run and are counted. */
@@ -31,10 +32,9 @@ export interface Job {
   body: ParsedBody;
   /** The transaction to replay instead of `body`, or null. */
   readonly record: TransactionRecord | null;
+  state: JobState;
+  /** The result of its last run, which is provisional while its state is open. */
   result: RunResult;
-  final: boolean;
-  /** The result of a run that was rolled back. The next run only stores it under the request's idempotency key. */
-  failure: JsonReply | null;
   /** What the log entry stores for the request's automatic key (`encodeReceipt`), or null. */
   receipt: Uint8Array | null;
   /** What the log entry stores if the request has created, copied or renamed a database (`encodeLink`) or loaded one (`loadMark`), or null. */
@@ -49,14 +49,6 @@ export interface Job {
   groupAttempt: GroupAttempt | null;
   /** What its last run has added to the statement statistics. */
   attempt: Attempt | null;
-  /** Whether it needs a transaction of its own. */
-  alone: boolean;
-  /** True if it was not run, and the main thread has to resubmit it. */
-  isPostponed: boolean;
-  /** True once it was stopped, so that it runs beside the writer instead. */
-  isDisplaced: boolean;
-  /** True once its changes, if it has any, are in the log. */
-  isLogged: boolean;
   /** How much of its database's timeout it had used before it was told to run alone. */
   spentMs: number;
 }
@@ -80,14 +72,14 @@ export const answerOf = ({ request }: Job): LongWriteAnswer | undefined =>
 
 export function createJob(request: WorkRequest, body = noStatements): Job {
   const { endpoint, options } = request;
+  const isAlone = endpoint === "load" || options.dbTimeoutMs === liftedTimeoutMs || endpoint === "commit";
   return {
     request,
     endpoint: endpoint === "execute" || endpoint === "query" || endpoint === "load" ? endpoint : "request",
     body,
     record: request.endpoint === "record" ? decodeRecord(request.body) : null,
     result: stoppedResult,
-    final: false,
-    failure: null,
+    state: { type: "pending", isolation: isAlone ? "alone" : "shared" },
     receipt: null,
     link: null,
     mayHaveChanged: false,
@@ -95,18 +87,38 @@ export function createJob(request: WorkRequest, body = noStatements): Job {
     limit: null,
     groupAttempt: null,
     attempt: null,
-    alone: endpoint === "load" || options.dbTimeoutMs === liftedTimeoutMs || endpoint === "commit",
-    isPostponed: false,
-    isDisplaced: false,
-    isLogged: false,
     spentMs: 0,
   };
 }
 
-/** Sets a job's final result, which no rerun replaces. */
+/** Gives a job a transaction of its own, if it runs again. */
+export function isolate(job: Job): void {
+  if (isOpen(job.state)) job.state = { ...job.state, isolation: "alone" };
+}
+
+/** Returns where a job runs next if the writer itself has told it to stop, or else null. */
+export function restartOf({ limit }: Job): "aside" | "group" | null {
+  if (limit?.isDisplaced) return "aside";
+  return limit?.isSlow ? "group" : null;
+}
+
+/** Ends a job that has had no effect. One that the writer itself has stopped is requeued. */
 export function settle(job: Job, result: RunResult): void {
+  const to = result.type === "stopped" ? restartOf(job) : null;
   job.result = result;
-  job.final = true;
+  job.state = to === null ? { type: "settled", isLogged: false } : { type: "requeued", to };
+}
+
+/** Ends a job whose changes, if it has any, are in the log. */
+export function settleLogged(job: Job, result: RunResult): void {
+  job.result = result;
+  job.state = { type: "settled", isLogged: true };
+}
+
+/** Leaves a job to a later group. */
+export function postpone(job: Job): void {
+  job.result = stoppedResult;
+  job.state = { type: "requeued", to: "writer" };
 }
 
 /**
@@ -115,12 +127,14 @@ export function settle(job: Job, result: RunResult): void {
  */
 export function settleFailure(job: Job, result: RunResult, isTransient = false): void {
   const { idempotencyKey } = job.request.options;
+  const { state } = job;
   const isStored =
     idempotencyKey !== undefined &&
     !idempotencyKey.outer &&
-    job.failure === null &&
+    state.type === "pending" &&
     (!isTransient || isAutomatic(idempotencyKey));
-  if (isStored && result.type === "json" && !result.failure?.needsSession) job.failure = result;
+  if (isStored && result.type === "json" && !result.failure?.needsSession)
+    job.state = { type: "storing-failure", isolation: state.isolation, reply: result };
   else settle(job, result);
 }
 
@@ -133,18 +147,29 @@ export function failureOf(job: Job, code: string, message: string): RunResult {
   return failedRequest(job.request, code, message, elapsedMs);
 }
 
+function outcomeOf(job: Job): RunResult | Move<"writer" | "group" | "aside"> {
+  const { state } = job;
+  switch (state.type) {
+    case "requeued":
+      return move(state.to);
+    case "settled":
+      // If the commit of a long write fails, the write runs again, and gets the error in its own format.
+      return state.isLogged || answerOf(job) === undefined ? job.result : stoppedResult;
+    case "pending":
+    case "storing-failure":
+      throw new AssertionError("a group ends only after all its jobs");
+  }
+}
+
 /** Adds the request's result to the packer and counts its statements. */
 export function packJob(packer: ResultPacker, job: Job): void {
   const { id, options } = job.request;
   const answer = answerOf(job);
   const { endpoint, tally } = answer ?? job;
   const statements = answer?.statements ?? job.body.statements.length;
-  // If the commit of a long write fails, the write runs again, and gets the error in its own format.
-  const result = answer === undefined || job.isLogged ? job.result : stoppedResult;
-  const restart = job.isDisplaced ? "aside" : job.limit?.isSlow === true ? "group" : null;
-  const target = job.isPostponed ? "writer" : result.type === "stopped" ? restart : null;
-  packer.add(id, target === null ? result : move(target), statements);
-  if (tally === null || result.type === "stopped") return;
+  const outcome = outcomeOf(job);
+  packer.add(id, outcome, statements);
+  if (tally === null || outcome.type === "stopped" || outcome.type === "move") return;
   packer.counter.add(endpoint, options.transaction, statements);
   packer.counter.tally(endpoint, tally);
 }

@@ -2,6 +2,7 @@
 export type { DirectEffect, DirectWrite } from "../../sql/executor/mod.ts";
 export type { InlineWriter, InlineWriterOptions } from "./inline-writer.ts";
 export { abortMessageOf, createJob, failureOf, foreignKeysIn, type Job, settleFailure } from "./job.ts";
+export { isOpen } from "./job-state.ts";
 export { RequestKeys } from "./request-keys.ts";
 export { RowCapture } from "./row-capture.ts";
 export { TableCatalog } from "./table-catalog.ts";

@@ -88,7 +88,7 @@ export class RequestKeys {
 
   /** Runs a request, unless its key is known. */
   run(job: Job, { connection, runner }: OpenDatabase, scope: TransactionScope, limit: RunLimit): GroupRunResult {
-    const { request } = job;
+    const { request, state } = job;
     const { idempotencyKey } = request.options;
     if (idempotencyKey === undefined || request.format === null || job.endpoint === "query")
       return runStatements(job, runner, scope, limit);
@@ -102,10 +102,12 @@ export class RequestKeys {
     const hasTable = isLogged || connection.hasTable("sqlite_requests");
     if (!hasTable && !this.#mayCreate) return move("alone", true);
     const outcome: GroupRunResult =
-      job.failure === null ? runStatements(job, runner, scope, limit) : { type: "done", result: job.failure };
+      state.type === "storing-failure"
+        ? { type: "done", result: state.reply }
+        : runStatements(job, runner, scope, limit);
     if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;
     // A write that has failed or changed nothing keeps its key too, because a delayed copy of it could succeed.
-    if (job.failure === null) {
+    if (state.type === "pending") {
       if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;
       if (idempotencyKey.outer !== undefined && (outcome.result.failure !== null || runner.tally.faults > 0))
         return outcome;
