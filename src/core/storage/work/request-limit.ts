@@ -41,12 +41,18 @@ export class RequestLimit implements RunLimit {
     if (isStopped(cells, this.#cancelToken)) return "stopped";
     this.isSlow = this.stopAtMs > 0 && this.elapsedMs >= this.stopAtMs;
     if (this.isSlow) return "stopped";
-    return this.#timeoutMs > 0 && this.elapsedMs - this.#pausedMs >= this.#timeoutMs ? "timeout" : null;
+    return this.#timeoutMs > 0 && this.usedMs >= this.#timeoutMs ? "timeout" : null;
   }
 
-  /** Replaces the timeout. */
-  expireAt(elapsedMs: number): void {
-    this.#timeoutMs = elapsedMs;
+  /** Begins another timeout, against which the time so far doesn't count. */
+  restart(timeoutMs: number): void {
+    this.#pausedMs = this.elapsedMs;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Time that counts against the timeout. */
+  get usedMs(): number {
+    return this.elapsedMs - this.#pausedMs;
   }
 
   /** Time until the timeout, if there is one. */

@@ -379,14 +379,12 @@ export class GroupRunner {
     } else this.#writer.connection.restoreCounters(before);
   }
 
-  /** Starts a request and returns its time limit. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
+  /** Starts a request and returns its timer. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
   #begin(job: Job, { jobs, resultBytes, isSlow }: Group): RequestLimit | null {
     const { cancelToken, options } = job.request;
     const isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
-      job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
-    // Neither a run that was rolled back nor the requests since then count against `db_timeout`.
-    else if (options.dbTimeoutMs > 0) job.limit?.expireAt(job.limit.elapsedMs + options.dbTimeoutMs);
+      job.limit = new RequestLimit(this.#parts, cancelToken);
     if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.dbTimeoutMs, 5 * slowMs))
       job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
     if (!isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;

@@ -49,7 +49,7 @@ export interface Job {
   groupAttempt: GroupAttempt | null;
   /** What its last run has added to the statement statistics. */
   attempt: Attempt | null;
-  /** How much of its database's timeout it had used before it was told to run alone. */
+  /** How much of its time limit it had used before it was told to run alone. */
   spentMs: number;
 }
 
