@@ -168,10 +168,10 @@ export class InlineWriter {
    * Runs requests as one group within `limitMs`, or returns false. If entries are replicated, posts `logged`
    * immediately. `sync` posts `executed`.
    */
-  run(ticket: number, term: Term, requests: readonly WorkRequest[], limitMs: number): boolean {
+  run(jobId: number, term: Term, requests: readonly WorkRequest[], limitMs: number): boolean {
     this.#isFull = false;
     const commit = requests.find((request) => request.endpoint === "commit");
-    if (commit !== undefined) return requests.length === 1 && this.#takeTransaction(ticket, term, commit);
+    if (commit !== undefined) return requests.length === 1 && this.#takeTransaction(jobId, term, commit);
     const jobs = this.#admit(requests);
     if (jobs === null) return false;
     this.#keys.enter(term);
@@ -182,12 +182,12 @@ export class InlineWriter {
       }
     };
     const work = (writer: Writer): boolean =>
-      this.#attempt(writer, jobs) && this.#log(ticket, term, repliesOf(jobs), inlineWrite.changedBytesMax, pack);
+      this.#attempt(writer, jobs) && this.#log(jobId, term, repliesOf(jobs), inlineWrite.changedBytesMax, pack);
     return this.#try(limitMs, jobs, work);
   }
 
   /** Commits the changed pages of a session. The engine thread has to validate it if anything was written since its snapshot. */
-  #takeTransaction(ticket: number, term: Term, request: WorkRequest & { endpoint: "commit" }): boolean {
+  #takeTransaction(jobId: number, term: Term, request: WorkRequest & { endpoint: "commit" }): boolean {
     const state = this.#leased;
     const { log, appender, known } = state;
     const changes = request.body;
@@ -205,13 +205,13 @@ export class InlineWriter {
     };
     const isDone =
       commitPages(appender, job, changes) &&
-      this.#log(ticket, term, repliesOf([job]), inlineWrite.changedBytesMax, pack);
+      this.#log(jobId, term, repliesOf([job]), inlineWrite.changedBytesMax, pack);
     if (!isDone) appender.discardPending();
     return isDone;
   }
 
   /** Like `run`, for direct writes. */
-  runDirect(ticket: number, term: Term, writes: readonly DirectWrite[], limitMs: number): boolean {
+  runDirect(jobId: number, term: Term, writes: readonly DirectWrite[], limitMs: number): boolean {
     const { clock, slowMs } = this.#parts;
     const beganMs = clock.monotonicMs();
     const { length } = writes;
@@ -234,7 +234,7 @@ export class InlineWriter {
       const faults = effects.filter(({ type }) => type === "constraint").length;
       const bytesMax = Math.max(inlineWrite.changedBytesMax, length * inlineWrite.directBytesMax);
       this.#directBytes += (appender.pendingBytes / length - this.#directBytes) / 8;
-      return this.#log(ticket, term, noReplies, bytesMax, () => {
+      return this.#log(jobId, term, noReplies, bytesMax, () => {
         this.#packer.counter.add("request", false, length);
         this.#packer.counter.tally("request", { faults, constraints: faults, forcedQueries: 0 });
         return effects;
@@ -243,7 +243,7 @@ export class InlineWriter {
   }
 
   /** Appends the leader's entries, or returns false if the engine thread has to. `sync` posts `appended`. */
-  append({ ticket, truncateFrom, from, bytes, images }: AppendEntries): boolean {
+  append({ ticket: jobId, truncateFrom, from, bytes, images }: AppendEntries): boolean {
     const state = this.#leased;
     const { log, appender, known } = state;
     if (log.writer.hasTakenReserve || truncateFrom !== null || images.length > 0 || !this.#isOrdinary(bytes))
@@ -260,7 +260,7 @@ export class InlineWriter {
     this.#closeWriter(state);
     state.counters = null;
     known.last = appended.value.frames.at(-1) ?? known.last;
-    state.tail.appended(ticket, from, appended.value);
+    state.tail.appended(jobId, from, appended.value);
     return true;
   }
 
@@ -346,7 +346,7 @@ export class InlineWriter {
   }
 
   /** Logs the committed changes. Returns false if the engine thread must take over. */
-  #log(ticket: number, term: Term, answers: Bytes, bytesMax: number, pack: PackResults): boolean {
+  #log(jobId: number, term: Term, answers: Bytes, bytesMax: number, pack: PackResults): boolean {
     const state = this.#leased;
     const { log, appender, known, writer, tail } = state;
     if (appender.pendingBytes > bytesMax) return false;
@@ -359,7 +359,7 @@ export class InlineWriter {
     const effects = pack(log.table.lastIndex);
     const frames = entryFrames === null ? [] : [entryFrames];
     const kept = answers.length === 0 ? [] : frames.map(({ index }) => ({ index, bytes: answers }));
-    tail.executed({ ticket, term, frames, answers: kept, results: this.#packer.take(effects) });
+    tail.executed({ ticket: jobId, term, frames, answers: kept, results: this.#packer.take(effects) });
     return true;
   }
 
