@@ -10,7 +10,7 @@ export const keyMutants: readonly Mutant[] = [
     about: "a delayed copy of a failed compare-and-swap succeeds",
     file,
     from: "if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;",
-    to: "if (!job.mayHaveChanged) return outcome;",
+    to: "if (!runner.mayHaveChanged) return outcome;",
     where: { ...alone, uses },
     seedsMax: 40,
   },

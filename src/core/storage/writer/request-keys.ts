@@ -106,16 +106,11 @@ export class RequestKeys {
         ? { type: "done", result: state.reply }
         : runStatements(job, runner, scope, limit);
     if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;
-    // A write that has failed or changed nothing keeps its key too, because a delayed copy of it could succeed.
-    if (state.type === "pending") {
-      if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;
-      if (idempotencyKey.outer !== undefined && (outcome.result.failure !== null || runner.tally.faults > 0))
-        return outcome;
-      const isTransient =
-        !isAutomatic(idempotencyKey) && (runner.hasTransientError || limit.stopReason() === "timeout");
-      if (isTransient && scope === "group") return move("alone", true);
-      if (isTransient && !runner.hasEffects) return outcome;
-    }
+    const unstored =
+      state.type === "pending"
+        ? outcomeWithoutKey(request, idempotencyKey, outcome.result, runner, scope, limit)
+        : null;
+    if (unstored !== null) return unstored;
     const receipt = receiptOf(print, outcome.result, idempotencyKey);
     if (isLogged) {
       job.receipt = encodeReceipt(receipt, idempotencyKey.owner);
@@ -206,6 +201,26 @@ function runStatements(job: Job, runner: StatementRunner, scope: TransactionScop
     job.tally = runner.tally;
   }
   return outcome;
+}
+
+/**
+ * Returns the outcome of a run whose key is not stored, or null if it is. A write that has failed or changed nothing keeps its key too,
+ * because a delayed copy of it could succeed.
+ */
+function outcomeWithoutKey(
+  request: StatementRequest,
+  key: IdempotencyKey,
+  result: JsonReply,
+  runner: StatementRunner,
+  scope: TransactionScope,
+  limit: RunLimit,
+): GroupRunResult | null {
+  const outcome: GroupRunResult = { type: "done", result };
+  if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;
+  if (key.outer !== undefined && (result.failure !== null || runner.tally.faults > 0)) return outcome;
+  const isTransient = !isAutomatic(key) && (runner.hasTransientError || limit.stopReason() === "timeout");
+  if (isTransient && scope === "group") return move("alone", true);
+  return isTransient && !runner.hasEffects ? outcome : null;
 }
 
 /** Returns the key's row in `sqlite_requests`, or null. An automatic key has one if it was used during a rolling upgrade. */
