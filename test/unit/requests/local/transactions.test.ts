@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { encodeContinuation, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { encodeContinuation, nodeId, type TableRules, term } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { codeOfStatus, failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { beginCancelToken, type SessionCommand } from "../../../../src/core/storage/work/mod.ts";
-import { caller, changedPages, Leader, replyOf, requestOptions } from "./leader-double.ts";
+import { caller, changedPages, Leader, replyOf, requestOptions, workOf } from "./leader-double.ts";
 
 /** A client that has closed its sending side. */
 const halfClosed: Caller = { ...caller, isClosed: (evenHalf = false) => evenHalf };
@@ -175,6 +175,25 @@ test("a transaction that took the write lock from a timed-out one loses it only 
   leader.host.writeLock.enter(() => undefined);
   leader.pass(250);
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
+});
+
+const limited = { ...requestOptions, options: { ...requestOptions.options, tableRules: "{}" as TableRules } };
+
+test.for([
+  ["a user who may change the schema", true, {}],
+  ["a token with table rules", false, { requestOptions: limited }],
+  ["a query", false, { endpoint: "query" }],
+] as const)("DDL of %s keeps the write lock like a migration: %s", async ([, keepsLock, terms]) => {
+  const leader = new Leader();
+  const begun = await leader.run({ ...workOf("BEGIN IMMEDIATE"), ...terms, endpoint: "request" });
+  const baton = begun.type === "json" ? new TextDecoder().decode(begun.body) : null;
+  leader.pass(4_000);
+  await leader.run({ ...workOf("DROP TABLE IF EXISTS t", baton), ...terms });
+  expect(leader.orders.map(({ type }) => type)).toEqual(["run", "run"]);
+  const waiting = leader.host.writeLock.enter(() => undefined);
+  expect(waiting.isWaiting).toBe(true);
+  leader.pass(2_000);
+  expect(waiting.isWaiting).toBe(keepsLock);
 });
 
 test("a transaction loses the write lock 1 s after the node that forwards its requests stops", async () => {
