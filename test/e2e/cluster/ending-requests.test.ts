@@ -68,6 +68,40 @@ describe.for(["leader", "follower"])("a request to the %s", (role) => {
     await end(row, 404);
   });
 
+  test.for([
+    ["", 1],
+    ["&db=acme", 50_000],
+  ] as const)("two queued runaways, but not the rest of their batch (?queue%s)", async ([database, repeats]) => {
+    const queue = (...statements: readonly string[]) => execute(node(), statements, `?queue${database}`);
+    const append = (digit: number) => queue(`UPDATE ${role} SET digits = digits * 10 + ${digit}`);
+    const runaway = (alias: string) =>
+      `INSERT INTO t AS ${alias} ${endlessRead} AND i <> '${"secret".repeat(repeats)}'`;
+    const running = (alias: string) =>
+      eventually(async () => {
+        const row = await listed("writing");
+        expect(row.sql).toContain(alias);
+        return row;
+      }, 15_000);
+    await execute(node(), [`CREATE TABLE ${role} AS SELECT 0 AS digits`], `?${database}`);
+    // The writes that arrive while this one runs form the next batch.
+    const blocker = execute(node(), [runaway("blocker")], `?queue&wait${database}`);
+    const blocking = await running("blocker");
+    await append(1);
+    await queue(insert, runaway("early"));
+    await append(2);
+    await queue(runaway("late"));
+    await append(3);
+    await end(blocking);
+    expect((await blocker).text).toContain(ended);
+    const early = await running("early");
+    await end(early);
+    const late = await running("late");
+    await end(early, 404);
+    await end(late);
+    await execute(node(), ["DELETE FROM t WHERE 0"], `?queue&wait${database}`);
+    expect(await numberOf(leader, `SELECT digits FROM ${role}`, `?${database}`)).toBe(123);
+  });
+
   test("a tenant's write that has stepped aside", async () => {
     const running = execute(node(), [endlessWrite], "?db=acme");
     const { id } = await listed("writing");
@@ -173,7 +207,7 @@ test("a live query", async () => {
   expect((await running).text).toContain(ended);
 });
 
-test("queued writes can't be ended", async () => {
+test("queued writes can't be ended while they wait", async () => {
   const running = execute(leader, [endlessWrite]);
   const row = await listed("writing");
   const queued = execute(follower, ["INSERT INTO other VALUES(2)"], "?queue&wait");

@@ -79,5 +79,6 @@ export async function withSenders<Work extends NodeWork>(
     return { earlierForeignKeys: followed.requestOptions.options.earlierForeignKeys };
   };
   const options = { ...work.requestOptions.options, parts: await Promise.all(senders.map(optionsOf)) };
-  return { ...work, requestOptions: { ...work.requestOptions, options } };
+  const authorizations = senders.map((sender) => (typeof sender === "string" ? null : sender.authorization));
+  return { ...work, authorizations, requestOptions: { ...work.requestOptions, options } };
 }

@@ -53,7 +53,7 @@ export class ActivityMonitor implements LocalActivity {
 
   constructor(parts: MonitorParts) {
     this.#parts = parts;
-    this.#idPrefix = `${parts.host.cluster.id}-${Math.floor(parts.ports.clock.nowMs()).toString(36)}-`;
+    this.#idPrefix = `${parts.host.cluster.id}-${Math.floor(parts.ports.clock.nowMs()).toString(36)}`;
   }
 
   async list(): Promise<NodeActivity> {
@@ -116,11 +116,16 @@ export class ActivityMonitor implements LocalActivity {
     return (await this.#parts.confirmLeadership()) && cluster.term === term ? here : mayHaveMoved;
   }
 
+  /** Each write of a batch has its own ID, so that a late cancellation can't hit the next one. Older nodes route only IDs of this form. */
+  #idOf(name: string, { batchPlace }: Activity): string {
+    return `${this.#idPrefix}${batchPlace === undefined ? "" : `q${batchPlace}`}-${name}`;
+  }
+
   /** A link that several requests share finds none of them. */
   #find(id: string): Activity | null {
     const isLink = id.startsWith(linkPrefix);
     const [found, other] = this.#tracked(0).filter(
-      ({ name, activity }) => id === (isLink ? activity.link?.() : this.#idPrefix + name),
+      ({ name, activity }) => id === (isLink ? activity.link?.() : this.#idOf(name, activity)),
     );
     return found !== undefined && other === undefined ? found.activity : null;
   }
@@ -145,7 +150,7 @@ export class ActivityMonitor implements LocalActivity {
     const link = activity.link?.() ?? null;
     const forwarder = host.cluster.configuration.members.find(({ address }) => address === remoteAddress);
     return {
-      id: this.#idPrefix + name,
+      id: this.#idOf(name, activity),
       node: host.cluster.id,
       db: activity.database,
       user: activity.user ?? (await this.#within(userMsMax, userOf({ authorization, remoteAddress }), null)),

@@ -1,7 +1,15 @@
 /** How a request or transaction presents itself to the `ActivityMonitor`, and what its client hears when an administrator ends it. */
 import { protocolTexts } from "../../base/mod.ts";
 import type { ActivityState, Caller, EndOutcome, EndRemotely } from "../../service/mod.ts";
-import { errorReply, type Failure, kindOf, plainFailure, type StatementOptions } from "../../sql/results/mod.ts";
+import { encodeErrors, notBegun, splitBatch } from "../../sql/request/mod.ts";
+import {
+  errorReply,
+  type Failure,
+  type JsonReply,
+  kindOf,
+  plainFailure,
+  type StatementOptions,
+} from "../../sql/results/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 
 /** A snapshot of a request or transaction. The costly parts are functions, because they are needed only for the rows that are shown. */
@@ -14,6 +22,8 @@ export interface Activity {
   readonly user?: string | null;
   /** True for a write that the node at `caller.remoteAddress` sends again unless it gets a reply. */
   readonly isRetried?: boolean;
+  /** For a batch of queued writes that is running, the position of the one that this activity stands for. */
+  readonly batchPlace?: number;
   /** Returns the statements without their values, or a description in parentheses. */
   sql(): string;
   /** See `linkOf`. Null unless the request is forwarded. */
@@ -36,6 +46,23 @@ export const endedTransaction: Failure = {
   message: protocolTexts.rolledBack + protocolTexts.ended,
   code: "SQLITE_INTERRUPT",
 };
+
+/**
+ * Returns the reply to a batch that was rolled back to end its write at `place`. The queue sends the others again. An empty write may have
+ * been applied in an earlier round, so it is left out, unless this node has emptied it to refuse it.
+ */
+export function endedBatchReply(
+  batch: Uint8Array,
+  { parts }: Pick<StatementOptions, "parts">,
+  place: number,
+): JsonReply {
+  const others = (splitBatch(batch) ?? []).flatMap(({ length }, at) =>
+    at !== place && (length > 0 || parts?.[at]?.refusal !== undefined) ? at : [],
+  );
+  const faults = new Map<string, readonly number[]>([[protocolTexts.ended, [place]]]);
+  if (others.length > 0) faults.set(notBegun, others);
+  return { type: "json", body: encodeErrors(faults), failure: null };
+}
 
 export const hasEnded: EndOutcome = { type: "ended" };
 export const isCommitting: EndOutcome = { type: "conflict", reason: "it is committing, so it can no longer be ended" };

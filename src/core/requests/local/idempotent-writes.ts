@@ -110,7 +110,8 @@ export class IdempotentWrites {
     const ended = (reply: LocalReply, fate: Fate): void => {
       this.#running.delete(id);
       const isFinal = fate === "written" || fate === "ended" || (fate === "refused" && !forwardId.isRetry);
-      if (isFinal && reply.type !== "not-leader") host.recent.given(id, shortened(reply, work));
+      // Only the reply to an ended batch tells its sender to resend the other writes.
+      if (isFinal && reply.type !== "not-leader") host.recent.given(id, shortened(reply, work), fate === "ended");
       resolve([reply, fate]);
     };
     new StatementTask(host, write, callersTogether, ended).run();

@@ -92,13 +92,13 @@ export class RecentWrites {
     for (const wait of this.#waiting) if (wait.index <= through && this.#waiting.delete(wait)) wait.decided(true);
   }
 
-  /** Caches the final reply to a write, so that a delayed attempt can't run it again. */
-  given(forwardId: bigint, reply: Reply): void {
+  /** Caches the final reply to a write, so that a delayed attempt can't run it again. A large one is kept only if `isEssential`. */
+  given(forwardId: bigint, reply: Reply, isEssential = false): void {
     if (this.#byForwardId.has(forwardId)) return;
-    const isShort = reply.type !== "json" || reply.body.length <= givenBytesMax;
+    const isKept = isEssential || reply.type !== "json" || reply.body.length <= givenBytesMax;
     // An upper bound: when the write arrived, the commit index was below this.
     const index = logIndex(this.#committed + 1);
-    this.#remember({ forwardId, index, answer: { type: "given", reply: isShort ? reply : null } });
+    this.#remember({ forwardId, index, answer: { type: "given", reply: isKept ? reply : null } });
   }
 
   #remember(write: RecentWrite): void {

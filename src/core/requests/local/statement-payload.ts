@@ -1,5 +1,5 @@
 import { assert, freeBytes, isBytes } from "../../base/mod.ts";
-import { bodyHeadBytes } from "../../sql/request/mod.ts";
+import { bodyHead } from "../../sql/request/mod.ts";
 import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import type { WorkOrigin } from "./request-context.ts";
@@ -32,7 +32,7 @@ export class StatementPayload {
     if (this.#request !== null) return this.#request;
     const call = this.#call;
     const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
-    if (isBytes(body) && body.length >= longBodyBytes) this.#head ??= new Uint8Array(body.subarray(0, bodyHeadBytes));
+    if (isBytes(body) && body.length >= longBodyBytes) this.#head ??= bodyHead(format, body);
     const { options: asked, timeoutMs = Number.POSITIVE_INFINITY } = call.requestOptions;
     const isUrgent = wasAside || (call.isForwarded && timeoutMs <= urgentMsMax);
     const keepsWriter = call.isForwarded && call.followerWait === undefined && namedDatabase !== undefined;

@@ -14,7 +14,7 @@ import { type ConnectionInfo, type RuntimePorts, randomHex } from "../../ports/m
 import { type Caller, internalOptions, ownCaller } from "../../service/mod.ts";
 import { type DirectResult, type DirectStatement, replyAfterEnd } from "../../sql/executor/mod.ts";
 import {
-  bodyHeadBytes,
+  bodyHead,
   bodySummary,
   isResting,
   lostStream,
@@ -95,7 +95,7 @@ function endOf(error: Failure | null, hasCommitted: boolean) {
 type ShownRequest = Pick<StatementWork, "format" | "body" | "requestOptions" | "isForwarded">;
 
 function shownOf({ format, body, requestOptions, isForwarded = false }: StatementWork): ShownRequest {
-  return { format, body: new Uint8Array(body.subarray(0, bodyHeadBytes)), requestOptions, isForwarded };
+  return { format, body: bodyHead(format, body), requestOptions, isForwarded };
 }
 
 function activityOf({ transaction, database, origin, listing, last }: OpenStream): TrackedActivity {

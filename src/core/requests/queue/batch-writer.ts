@@ -48,7 +48,7 @@ export class BatchWriter {
     this.#log = log;
   }
 
-  /** Writes a batch in rounds, because a database's time limit or an older leader may stop it partway. Each round runs at least one write. */
+  /** Writes a batch in rounds, because a database's time limit, an administrator or an older leader may stop it. Each round settles at least one write. */
   async write(batch: Batch, signal: AbortSignal): Promise<BatchOutcome> {
     const faults = new Map<string, readonly number[]>();
     let left: readonly number[] | undefined;
@@ -57,7 +57,9 @@ export class BatchWriter {
       if (end.type === "lost") return end;
       for (const [message, positions] of end.faults)
         faults.set(message, [...(faults.get(message) ?? []), ...positions]);
-      left = faults.get(notBegun);
+      // The leader may list all positions from some write on, including one that was ended in an earlier round.
+      const sent = left && new Set(left);
+      left = faults.get(notBegun)?.filter((position) => sent?.has(position) ?? true);
     } while (faults.delete(notBegun));
     return { type: "written", faults };
   }

@@ -141,6 +141,7 @@ export class RqliteScript {
         faults.set(notBegun, [...parts.keys()].slice(place));
         break;
       }
+      limit.beginPart?.(place);
       const own = this.#options.parts?.[place];
       yield* own === undefined ? this.#request(part.statements, part.fault) : this.#asSender(part, own);
       const fault = response.firstError;

@@ -4,12 +4,14 @@
  */
 import { decodeContinuation, parseJson } from "../../base/mod.ts";
 import { type BodyFormat, isHrana } from "../results/mod.ts";
-import { lengthBytes } from "./batch.ts";
+import { joinBatch, lengthBytes, splitBatch } from "./batch.ts";
 import { decodeBaton } from "./hrana-stream.ts";
 import { sqlSummary } from "./sql-summary.ts";
 
 /** How much of a body `bodySummary` reads. */
-export const bodyHeadBytes = 16 * 1024;
+const bodyHeadBytes = 16 * 1024;
+/** How much of each write of a batch `bodyHead` keeps. */
+const partHeadBytes = 4 * 1024;
 const statementsMax = 3;
 const shownMax = 1024;
 
@@ -62,6 +64,12 @@ function textsOf(format: BodyFormat, head: Uint8Array): Iterable<string> {
   if (isHrana(format)) return hranaTexts(text);
   // SQLite stops at a NUL too. In UTF-16, the quotes after it could not be told from parts of other characters.
   return format === "json" ? rqliteTexts(text) : text.split("\0", 1);
+}
+
+/** Copies enough of a body for its summary. A batch remains a batch, with the beginning of each write. */
+export function bodyHead(format: BodyFormat | null, body: Uint8Array): Uint8Array {
+  if (format !== "batch") return new Uint8Array(body.subarray(0, bodyHeadBytes));
+  return joinBatch((splitBatch(body) ?? []).map((part) => part.subarray(0, partHeadBytes)));
 }
 
 /** Returns the first different statements of a body, without their values. A BEGIN is shown only if nothing follows it. */

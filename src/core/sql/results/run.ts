@@ -9,6 +9,8 @@ export type StopReason = "timeout" | "stopped";
 export interface RunLimit {
   /** Returns null if the run may continue. */
   stopReason(): StopReason | null;
+  /** Called before each write of a batch, with its position. */
+  beginPart?(place: number): void;
 }
 
 /** Counts of one request's statements. */

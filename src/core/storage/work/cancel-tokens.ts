@@ -17,8 +17,13 @@ export const cancelTokensMax = 16_384;
 /**
  * The cells behind those of the tokens. In `yieldAfterMs`, the main thread tells the writer after how many ms a write to a named database
  * has to step aside, or 0 for never. The writer sets `mayYield` to 1 again and again while it runs a write that can do so.
+ * In `batchPlace`, it shows which write of a batch it has begun last.
  */
-export const WriterCell = { yieldAfterMs: cancelTokensMax, mayYield: cancelTokensMax + 1 } as const;
+export const WriterCell = {
+  yieldAfterMs: cancelTokensMax,
+  mayYield: cancelTokensMax + 1,
+  batchPlace: cancelTokensMax + 2,
+} as const;
 
 const stopped = 0;
 const queued = (key: number): number => key * 2;

@@ -1,6 +1,6 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { RunLimit, StopReason } from "../../sql/results/mod.ts";
-import { type CancelToken, isStopped } from "./cancel-tokens.ts";
+import { type CancelToken, isStopped, WriterCell } from "./cancel-tokens.ts";
 
 export interface LimitParts {
   /** The cells of the cancel tokens. */
@@ -42,6 +42,10 @@ export class RequestLimit implements RunLimit {
     this.isSlow = this.stopAtMs > 0 && this.elapsedMs >= this.stopAtMs;
     if (this.isSlow) return "stopped";
     return this.#timeoutMs > 0 && this.usedMs >= this.#timeoutMs ? "timeout" : null;
+  }
+
+  beginPart(place: number): void {
+    Atomics.store(this.#parts.cells, WriterCell.batchPlace, place);
   }
 
   /** Begins another timeout, against which the time so far doesn't count. */

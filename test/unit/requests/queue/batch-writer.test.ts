@@ -108,3 +108,13 @@ test("retries of a queued batch end when the node stops", async () => {
   const { end } = await write({ type: "no-leader" }, { type: "gone" });
   expect(end).toEqual({ type: "lost", reason: "the node is stopping" });
 });
+
+test("a write that an administrator has ended is not resent when a later round stops ahead of it", async () => {
+  const { end, bodies } = await write(
+    json(`[["ended",[2]],[${JSON.stringify(notBegun)},[0,1]]]`),
+    json(JSON.stringify([[notBegun, [1, 2]]])),
+    json("[]"),
+  );
+  expect(end).toEqual({ type: "written", faults: new Map([["ended", [2]]]) });
+  expect(bodies).toEqual(["a,b,c", "a,b,", ",b,"]);
+});
