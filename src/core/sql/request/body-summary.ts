@@ -67,7 +67,7 @@ function textsOf(format: BodyFormat, head: Uint8Array): Iterable<string> {
 }
 
 /** Copies enough of a body for its summary. A batch remains a batch, with the beginning of each write. */
-export function bodyHead(format: BodyFormat | null, body: Uint8Array): Uint8Array {
+export function bodyHead(format: BodyFormat | null, body: Uint8Array): Uint8Array<ArrayBuffer> {
   if (format !== "batch") return new Uint8Array(body.subarray(0, bodyHeadBytes));
   return joinBatch((splitBatch(body) ?? []).map((part) => part.subarray(0, partHeadBytes)));
 }
