@@ -55,7 +55,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "sql/words": { modules: ["base/names"] },
   "sql/vectors": { modules: ["base", "sql/words", "sql/sqlite"] },
-  "sql/results": { modules: ["base", "sql/sqlite"], types: ["ports"] },
+  "sql/results": { modules: ["base", "base/protocol", "sql/sqlite"], types: ["ports"] },
   "sql/request": { modules: ["base", "sql/words", "sql/sqlite", "sql/results"], types: ["ports"] },
   "sql/statistics": { modules: ["base", "sql/words", "sql/results", "sql/request"], types: ["ports", "sql/sqlite"] },
   "sql/dump": { modules: ["base", "sql/words", "sql/sqlite", "sql/vectors", "sql/results"] },

@@ -1,4 +1,5 @@
 /** Statements that go to a node in one request. */
+import { asOwnSql } from "../../core/client/protocol/mod.ts";
 import { withExplainArguments } from "../../core/sql/words/mod.ts";
 import type { Row } from "../../core/tabular/writing/mod.ts";
 import { NoResponse, pause, sendStatements, sendWithRetries } from "./connection.ts";
@@ -20,6 +21,8 @@ export interface ApiResponse {
 }
 
 interface Limits {
+  /** Only the reads that the user has written count in the statement statistics. */
+  readonly isUsersSql?: boolean;
   readonly rowsMax?: number;
   readonly valueBytesMax?: number;
   readonly timeoutMs?: number;
@@ -61,7 +64,7 @@ export async function read(
   if (statements.length === 0) return [];
   for (let attempts = 1; ; attempts++) {
     const answer = await sendWithRetries<ApiResponse>(`db/query?timings&${parametersOf(limits)}`, {
-      body: statements.map(withExplainArguments),
+      body: (limits.isUsersSql ? statements : statements.map(asOwnSql)).map(withExplainArguments),
       db: limits.db,
       signal: limits.signal,
     });

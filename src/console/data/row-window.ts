@@ -1,5 +1,7 @@
 /** The rows of a table around those on the screen: loaded while scrolling, and kept up to date. */
+
 import { batch, signal } from "@preact/signals";
+import { asOwnSql } from "../../core/client/protocol/mod.ts";
 import type { Row, Value } from "../../core/tabular/writing/mod.ts";
 import { cellBytesMax, type Result, readOne, readRows } from "../client/statements.ts";
 import { watch } from "../client/stream.ts";
@@ -222,7 +224,7 @@ export class RowWindow {
       this.total.value = { rows: Number(row?.[0]), is: "exact" };
     };
     const live = (name: string, query: string, show: (rows: readonly Row[]) => void): (() => void) =>
-      watch(query, ({ values = [], error }: Result) => {
+      watch(asOwnSql(query), ({ values = [], error }: Result) => {
         if (error !== undefined) this.fault.value = `These rows are not live: ${error}`;
         else if (this.#held === null) show(values);
         else this.#held.set(name, () => show(values));

@@ -23,7 +23,7 @@ export function exportResult(name: string, format: Format, { columns = [], value
 /** Runs a query again for all its rows and whole values, and saves them. */
 export async function exportQuery(name: string, format: Format, sql: string): Promise<void> {
   notify("Reading all rows…");
-  const result = await readOne(sql, { rowsMax: exportRowsMax });
+  const result = await readOne(sql, { rowsMax: exportRowsMax, isUsersSql: true });
   if (result.more)
     throw new Error(`A browser can export ${counted(exportRowsMax, "row")}. Filter them, or download a backup.`);
   exportResult(name, format, result);

@@ -71,7 +71,7 @@ async function send(statements: readonly Statement[], mayWrite: boolean, signal:
   if (request !== null) request.mayWrite = mayWrite;
   if (script.length <= rememberedLengthMax)
     history.value = [script, ...history.peek().filter((old) => old !== script)].slice(0, historyMax);
-  const results = await (mayWrite ? run(texts, isAtomic, limits) : read(texts, limits));
+  const results = await (mayWrite ? run(texts, isAtomic, limits) : read(texts, { ...limits, isUsersSql: true }));
   signal.throwIfAborted();
   const isUndone = isAtomic && results.some(({ error }) => error !== undefined);
   outcome.value = { statements, results, tookMs: performance.now() - startMs, isUndone };

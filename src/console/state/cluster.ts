@@ -1,7 +1,7 @@
 /** The members of the cluster. The page asks for them in short requests, since its one stream is taken. */
 
 import { effect, signal } from "@preact/signals";
-import { noLeader } from "../../core/client/protocol/mod.ts";
+import { asOwnSql, noLeader } from "../../core/client/protocol/mod.ts";
 import { apiUrl, homeUrl, Refusal, sendOnce, setMajority, setSpares } from "../client/connection.ts";
 import { unlessSilent } from "../client/link-activity.ts";
 import { may, session } from "../client/session.ts";
@@ -90,7 +90,7 @@ function take(fresh: Cluster): void {
 
 /** Finds out whether a read reaches a leader, for users who may not see the members. The timeout outlasts an election. */
 const probeLeader = (signal: AbortSignal): Promise<void> =>
-  sendOnce("db/query?q=SELECT+1&timeout=2s", { signal }).then(
+  sendOnce(`db/query?q=${encodeURIComponent(asOwnSql("SELECT 1"))}&timeout=2s`, { signal }).then(
     () => setMajority(true),
     (error) => void (error instanceof Refusal && error.message.includes(noLeader) && setMajority(false)),
   );

@@ -45,3 +45,4 @@ export const plainMessage = ({ message }: { readonly message: string }): string 
   message.replace(/^SQLite error: |^SQL input error: (.*) \(at offset \d+\)$/s, "$1");
 
 export { heartbeats } from "./heartbeats.ts";
+export { asOwnSql, isOwnSql } from "./own-mark.ts";
