@@ -60,9 +60,19 @@ export const table: Readonly<Record<string, Module>> = {
   "sql/statistics": { modules: ["base", "sql/words", "sql/results", "sql/request"], types: ["ports", "sql/sqlite"] },
   "sql/dump": { modules: ["base", "sql/words", "sql/sqlite", "sql/vectors", "sql/results"] },
   "sql/executor": {
-    modules: ["sql/access", "base", "sql/words", "sql/sqlite", "sql/results", "sql/request", "sql/dump", "sql/vectors"],
+    modules: [
+      "sql/access",
+      "base",
+      "sql/words",
+      "sql/sqlite",
+      "sql/results",
+      "sql/request",
+      "sql/dump",
+      "sql/vectors",
+      "sql/statistics",
+    ],
     packages: ["msgpackr"],
-    types: ["sql/statistics", "ports"],
+    types: ["ports"],
   },
   "tabular/writing": { modules: ["sql/words"] },
   "tabular/excel": { modules: [], packages: ["fflate", "saxen"] },
@@ -224,8 +234,10 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["sql/results", "base"],
     types: ["ports", "sql/request", "storage/log", "storage/rows", "storage/work", "storage/writer", "sql/statistics"],
   },
+  "requests/audit": { modules: ["base"], types: ["ports", "auth", "service", "sql/statistics"] },
   "requests/local": {
     modules: [
+      "requests/audit",
       "base",
       "base/streams",
       "ports",
@@ -240,7 +252,16 @@ export const table: Readonly<Record<string, Module>> = {
       "peers/wire",
       "service",
     ],
-    types: ["config", "metrics", "sql/words", "consensus/node", "storage/files", "storage/writer", "storage/threads"],
+    types: [
+      "config",
+      "metrics",
+      "sql/words",
+      "sql/statistics",
+      "consensus/node",
+      "storage/files",
+      "storage/writer",
+      "storage/threads",
+    ],
   },
   "requests/forwarding": {
     modules: [
@@ -467,6 +488,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   server: {
     modules: [
+      "requests/audit",
       "sql/request",
       "base",
       "ports",

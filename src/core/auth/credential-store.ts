@@ -90,9 +90,11 @@ export class CredentialStore {
     const { everyone } = this.#current;
     const missing = permissions.filter((permission) => !hasPermission(everyone, permission));
     if (missing.length === 0 && !(this.#mayBeBound(origin) && permissions.some(isAboutData))) return "allow";
-    return andThen(this.#recognize(origin), (recognition) =>
-      decide(typeof recognition === "string" ? recognition : this.#inNamespace(recognition, database), missing),
-    );
+    return andThen(this.#recognize(origin), (recognition) => {
+      if (recognition === "nobody" || recognition === "expired")
+        this.#issued.refused(origin.authorization, origin.remoteAddress, recognition);
+      return decide(typeof recognition === "string" ? recognition : this.#inNamespace(recognition, database), missing);
+    });
   };
 
   /** Checks that a token is valid in the database in which its request will run, and narrows a libSQL token to that one. */

@@ -17,6 +17,8 @@ const admin: Identity = { name: "admin", permissions: permissionsOf(["all"]) };
 /** A node needs `query` to ask the leader for a read index. */
 const node: Identity = { name: "node", permissions: permissionsOf(["join", "join-read-only", "remove", "query"]) };
 
+const lastNamesMax = 4_096;
+
 /** The users that the cluster key defines. */
 export const keyUserNames: readonly string[] = [admin.name, node.name];
 
@@ -25,6 +27,10 @@ export class IssuedCredentials {
   readonly keys: ClusterKeys | null;
   /** Replaced once the node has a store. */
   tokens: TokenFinder = { find: () => (this.keys === null ? "nobody" : "unavailable") };
+  /** Hears of each request with a token that is not valid. `name` is that of `lastNameOf`. */
+  onRefused: (client: string, name: string | null, reason: string) => void = () => undefined;
+  /** By hash. A withdrawal deletes the token's row, so only this remembers whose it was. */
+  readonly #lastNames = new Map<string, string>();
   readonly #foreign: ForeignTokens | null;
   readonly #keyUsers = new Map<string, Identity>();
 
@@ -48,9 +54,12 @@ export class IssuedCredentials {
   /** Returns null for a header that this class doesn't cover. The users of `file` win over tokens with the same name or subject. */
   recognize(authorization: string | null, file: Credentials, mayBeNew: boolean): Found | null {
     const stored = (hash: string): Found =>
-      andThen(this.tokens.find(hash, mayBeNew), (found) =>
-        typeof found === "object" && file.named(found.name) ? "nobody" : found,
-      );
+      andThen(this.tokens.find(hash, mayBeNew), (found) => {
+        if (typeof found !== "object") return found;
+        if (file.named(found.name)) return "nobody";
+        if (!this.#lastNames.has(hash)) this.#remember(hash, found.name);
+        return found;
+      });
     const given = this.#secretIn(authorization);
     if (given !== null) {
       const hash = hashOfSecret(given.secret);
@@ -68,6 +77,24 @@ export class IssuedCredentials {
     return andThen(this.#foreign.check(token), (checked) =>
       typeof checked === "string" ? checked : subjectOf(checked.subject),
     );
+  }
+
+  /** Returns the name under which this node has accepted a token's secret, even if it no longer does. */
+  lastNameOf(authorization: string | null): string | null {
+    const given = this.#secretIn(authorization);
+    return given === null ? null : (this.#lastNames.get(hashOfSecret(given.secret)) ?? null);
+  }
+
+  /** Reports credentials that were not recognized, if they are a secret of this cluster's kind. */
+  refused(authorization: string | null, client: string, why: "nobody" | "expired"): void {
+    if (this.#secretIn(authorization) === null) return;
+    this.onRefused(client, this.lastNameOf(authorization), why === "expired" ? why : "withdrawn or unknown");
+  }
+
+  #remember(hash: string, name: string): void {
+    const [oldest = ""] = this.#lastNames.keys();
+    if (this.#lastNames.size >= lastNamesMax) this.#lastNames.delete(oldest);
+    this.#lastNames.set(hash, name);
   }
 
   get hasIssuer(): boolean {

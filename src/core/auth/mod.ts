@@ -14,7 +14,7 @@ export {
 export type { Identity, Recognition } from "./credentials.ts";
 export type { User } from "./credentials-file.ts";
 export type { TokenFinder } from "./issued-credentials.ts";
-export { openCredentials } from "./node-credentials.ts";
+export { loggedUserOf, openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
 export {

@@ -1,6 +1,7 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { Logger } from "../ports/mod.ts";
 import type { ClusterKeys } from "./cluster-key.ts";
+import type { FindUser } from "./credential-store.ts";
 import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./watched-credentials.ts";
 
 /**
@@ -28,4 +29,12 @@ export async function openCredentials(
       `${hasIssuer ? "-auth-jwks" : "-auth-jwt-key"} needs -auth or -cluster-key: without them everything is allowed`,
     );
   return done({ authorizer: null, userOf: () => null, own: null, onChange: () => undefined, isRevoked: () => false });
+}
+
+/** Like `userOf`, but also names a token that has been withdrawn since it sent its request, and never rejects. Only for the logs. */
+export function loggedUserOf({ userOf, keyed }: NodeCredentials): FindUser {
+  return (origin) => {
+    const user = keyed?.uses.lastNameOf(origin.authorization) ?? userOf(origin);
+    return user instanceof Promise ? user.catch(() => null) : user;
+  };
 }

@@ -31,6 +31,7 @@ export interface NodeCredentials {
 
 /** What the cluster's tokens need of a node's credentials. */
 export interface KeyedCredentials {
+  readonly uses: Pick<IssuedCredentials, "lastNameOf" | "onRefused">;
   readonly keys: ClusterKeys;
   useTokens(tokens: TokenFinder): void;
   /** Returns why a token with this name and subject would not work, or null. */
@@ -98,7 +99,7 @@ export function watchCredentials(
     authorizer: store.authorize,
     userOf: store.userOf,
     isRevoked: store.isRevoked,
-    ...(keys && { keyed: { keys, useTokens, conflictOf: store.conflictOf } }),
+    ...(keys && { keyed: { keys, useTokens, uses: issued, conflictOf: store.conflictOf } }),
     onChange(changed) {
       listeners.push(changed);
       keys?.onChange(changed);

@@ -1,6 +1,7 @@
 /** quolite's own secrets, even if they are cut short, and JSON Web Tokens. */
 const secrets = /ql[a-z]_[0-9a-f]{32,}|(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+/g;
 const valueLengthMax = 256;
+const phraseLengthMax = 2048;
 
 /** Hides the secrets that somebody has pasted into the wrong place, such as a path or a name. */
 export const withoutSecrets = (text: string): string => text.replace(secrets, "REDACTED");
@@ -8,6 +9,15 @@ export const withoutSecrets = (text: string): string => text.replace(secrets, "R
 /** Returns a client's text as one word of bounded length, so that it can't forge a field or a line of the log. */
 export const logWord = (text: string): string =>
   encodeURI(withoutSecrets(text).slice(0, valueLengthMax).toWellFormed());
+
+/** Returns a client's text in double quotes, with a bounded length and without control characters. */
+export const logQuoted = (text: string): string => JSON.stringify(logPhrase(text));
+
+/** Like `logQuoted`, without the quotes. Put it last in its line. */
+export const logPhrase = (text: string): string =>
+  withoutSecrets(text)
+    .slice(0, phraseLengthMax)
+    .replace(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, " ");
 
 export type LogFields = Readonly<Record<string, string | null | undefined>>;
 

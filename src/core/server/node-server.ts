@@ -1,5 +1,5 @@
 import type { App } from "../api/routes/mod.ts";
-import { type ClusterKeys, type NodeCredentials, openClusterKeys, openCredentials } from "../auth/mod.ts";
+import { type ClusterKeys, loggedUserOf, type NodeCredentials, openClusterKeys, openCredentials } from "../auth/mod.ts";
 import {
   AssertionError,
   assert,
@@ -558,6 +558,7 @@ export class NodeServer {
       },
     });
     this.#host = host;
+    this.#queue.userOf = loggedUserOf(credentials);
     this.#services = new NodeServices({
       host,
       identity,

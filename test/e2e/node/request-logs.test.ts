@@ -1,8 +1,11 @@
-import { writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
+import { commandFor } from "../../support/server-process.ts";
 
 /** Counts far enough to take a while on any machine. */
 const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 300000)";
@@ -87,4 +90,46 @@ test("the audit log records who changed databases and members, and contains no s
     "DELETE /remove 200 user=ada%0Al node=n%209 outcome=ok",
   ]);
   expect(leader.output + follower.output + (await ask("GET /status"))).not.toMatch(/5e5e5e|hunter2/);
+});
+
+test("the logs and the activity explain forwarded requests, and a drop's time restores its table", async () => {
+  const dir = workspace();
+  const replica = `file://${dir}/replica`;
+  const flags = [...clusterKeyFlags(), "-replicate", replica, "-replicate-interval=100ms", "-slow-query=50ms"];
+  const cluster = await idleCluster(["bun", "bun"], flags);
+  const leader = await cluster.node(1).launch();
+  const follower = await cluster.node(2).launch(["-join", cluster.node(1).raftAddress, "-raft-non-voter"]);
+  const send = (path: string, body?: unknown, method?: string) => asAdmin(cluster.node(2), path, body, method);
+  const logged = (pattern: RegExp, server = leader) => eventually(() => expect(server.output).toMatch(pattern));
+  const restored = (...args: readonly string[]): string => {
+    const [program = "", ...start] = commandFor("bun", "src/runtime/bun/main.ts");
+    execFileSync(program, [...start, "restore", "-force", "-d", "acme", "-o", `${dir}/copy`, ...args, replica], {
+      stdio: "pipe",
+    });
+    return readFileSync(`${dir}/copy`, "latin1");
+  };
+  await eventually(() => send("/databases/acme", {}));
+  await send("/db/execute?db=acme&queue&wait", ["CREATE TABLE coupons AS SELECT 1 Code", "DELETE FROM missing"]);
+  await logged(/schema change user=admin client=\S*127\.0\.0\.1 db=acme .*"CREATE TABLE coupons/);
+  await logged(/queued write \d+ failed: user=admin db=acme no such table/, follower);
+
+  const endless = `${counting.replace("300000", "1e15")} select count(*) from "coupons", n where "code" <> "secret"`;
+  const running = send("/db/query?db=acme", [endless]);
+  await eventually(async () => {
+    const [row] = (await send("/activity")).activity;
+    expect(row).toMatchObject({ state: "reading", sql: expect.stringContaining('where "code" <> ?') });
+    await send(`/activity/${row.id}`, {}, "DELETE");
+  });
+  await running;
+  await logged(/\[slow-query\] .*"coupons".* db=acme scanned=\d+ user=admin/);
+
+  await eventually(() => expect(restored()).toContain("CREATE TABLE coupons"));
+  await send("/db/execute?db=acme&transaction", ["DROP TABLE coupons", "CREATE TABLE afterwards(a)"]);
+  const drop = /schema change user=admin client=via:n2 db=acme before=(\S+) outcome=ok sql="DROP TABLE coupons"/;
+  await logged(drop);
+  await logged(/forwarding user=admin client=\S*127\.0\.0\.1 db=acme sql="DROP TABLE coupons/, follower);
+  await eventually(() => expect(restored()).toContain("afterwards"));
+  const before = restored("-timestamp", drop.exec(leader.output)?.[1] ?? "");
+  expect(before).toContain("CREATE TABLE coupons");
+  expect(before).not.toContain("afterwards");
 });

@@ -109,6 +109,7 @@ export class NodeHost implements RequestContext {
   readonly longWrites: LongWrites;
   readonly metrics: Metrics;
   readonly statements: StatementTable;
+  statementLog: RequestContext["statementLog"] = null;
   readonly servedBy: string;
   readonly apiUrl: string;
   readonly sizes: DataDirSizes;
@@ -586,7 +587,7 @@ export class NodeHost implements RequestContext {
         this.dispatch({ type: "checkpoint-noted", index: base.index, logStart });
       },
       "want-checkpoint": () => this.dispatch({ type: "checkpoint", request: null }),
-      slow: (report) => this.#reported(report),
+      note: (report) => this.#reported(report),
       statements: (report) => this.#reported(report),
       quota: (report) => this.#reported(report),
       failed: ({ reason, isDamage }) => this.#lifeCycle.fail(reason, "internal", isDamage),
@@ -595,9 +596,10 @@ export class NodeHost implements RequestContext {
   }
 
   #reported(report: StatementReport): void {
-    if (report.type === "slow") this.#options.log.log("slow-query", report.text);
+    if (report.type === "statements") this.statements.add(report.rows);
     else if (report.type === "quota") this.#quotaReached(report.database, report.bytesMax);
-    else this.statements.add(report.rows);
+    else
+      this.statementLog?.noted(report.request === null ? undefined : this.#requests.get(report.request), report.note);
   }
 
   #quotaReached(database: string, bytesMax: number): void {

@@ -10,12 +10,15 @@ type Bytes = Uint8Array<ArrayBuffer>;
 export interface BatchSender {
   readonly authorization: string | null;
   readonly tableRules?: TableRules | undefined;
+  /** The address, for the logs. */
+  readonly client?: string | undefined;
 }
 
 /** What a follower tells the leader about a sender. The leader derives the rules from the credentials. */
 interface ForwardedSender {
   readonly authorization: string | null;
   readonly hasTableRules: boolean;
+  readonly client?: string | undefined;
 }
 
 interface ForwardedWrites {
@@ -30,9 +33,9 @@ export const isSameSender = (one: BatchSender, other: BatchSender | string | und
 /** Returns the body of the call `queued`: a batch whose first part lists the senders of the others. A repeated sender is null. */
 export function encodeQueued(bodies: readonly Uint8Array[], senders: readonly BatchSender[]): Bytes {
   const listed = senders.map((sender, at): ForwardedSender | null =>
-    isSameSender(sender, senders[at - 1])
+    isSameSender(sender, senders[at - 1]) && sender.client === senders[at - 1]?.client
       ? null
-      : { authorization: sender.authorization, hasTableRules: sender.tableRules !== undefined },
+      : { authorization: sender.authorization, hasTableRules: sender.tableRules !== undefined, client: sender.client },
   );
   return joinBatch([new TextEncoder().encode(JSON.stringify(listed)), ...bodies]);
 }
@@ -47,10 +50,10 @@ export function decodeQueued(body: Uint8Array): ForwardedWrites | null {
   for (const entry of listed) {
     const sender: unknown = entry ?? senders.at(-1);
     if (!isJsonObject(sender)) return null;
-    const { authorization, hasTableRules } = sender;
+    const { authorization, hasTableRules, client } = sender;
     if ((authorization !== null && typeof authorization !== "string") || typeof hasTableRules !== "boolean")
       return null;
-    senders.push({ authorization, hasTableRules });
+    senders.push({ authorization, hasTableRules, ...(typeof client === "string" && { client }) });
   }
   return { bodies, senders };
 }
@@ -64,10 +67,16 @@ export function withRules<Work extends NodeWork>(work: Work, tableRules: TableRu
 
 /** On the leader, adds the options that depend on the sender of each write. A string in place of a sender refuses the write with that error. */
 export async function withSenders<Work extends NodeWork>(
-  work: Work,
+  batch: Work,
   senders: readonly (BatchSender | string)[],
   { standalonePragmas }: Pick<LocalOperations, "standalonePragmas">,
 ): Promise<Work> {
+  const work = {
+    ...batch,
+    senders: senders.map((one) =>
+      typeof one === "string" ? {} : { authorization: one.authorization, forwardedFor: one.client },
+    ),
+  };
   const [first] = senders;
   if (typeof first === "object" && senders.every((sender) => isSameSender(first, sender)))
     return withRules(work, first.tableRules);
@@ -79,6 +88,5 @@ export async function withSenders<Work extends NodeWork>(
     return { earlierForeignKeys: followed.requestOptions.options.earlierForeignKeys };
   };
   const options = { ...work.requestOptions.options, parts: await Promise.all(senders.map(optionsOf)) };
-  const authorizations = senders.map((sender) => (typeof sender === "string" ? null : sender.authorization));
-  return { ...work, authorizations, requestOptions: { ...work.requestOptions, options } };
+  return { ...work, requestOptions: { ...work.requestOptions, options } };
 }

@@ -109,7 +109,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       holdsLock: false,
       database: requestOptions.options.database ?? null,
       caller: this.#caller,
-      sql: () => bodySummary(format, body),
+      sql: (schema) => bodySummary(format, body, schema),
       link: () => linkOf(origin, requestOptions.options, body, write?.id ?? null),
     };
   }

@@ -3,6 +3,7 @@ import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Entropy, Timers } from "../../ports/mod.ts";
 import type { Caller, Reply, ServiceCall, StatementCall } from "../../service/mod.ts";
+import { bodySummary } from "../../sql/request/mod.ts";
 import { errorReply, type Failure, isHrana, kindOf, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
 import {
   canceled,
@@ -120,7 +121,7 @@ export class StatementForwarder {
     const isOpen = needsSession(asked, summary);
     const hasBaton = isOpen && isRetryable(asked, summary);
     const call = isOpen && !hasBaton ? forSession(asked) : asked;
-    const caller = isOpen && !isQuery ? { ...impatient(asker), authorization: asker.authorization } : asker;
+    const caller = isOpen && !isQuery ? impatient(asker) : asker;
     const write = isQuery || isOpen ? null : hasKey(asked) ? "key" : this.newWrite();
     const statements = new ForwardedStatements(this.#runners, call, caller, hasBaton ? "baton" : write);
     const leader = host.cluster.leaderMember;
@@ -128,6 +129,8 @@ export class StatementForwarder {
     // If the request may end up running locally, it is charged to its database's share then instead.
     const task = new ForwardedTask(statements, caller, mayCall ? call.requestOptions.options.database : undefined);
     if (!host.admit(task)) return Promise.resolve(fullReply);
+    if (summary.changesSchema)
+      host.statementLog?.forwarded(asker, asked.requestOptions.options.database, bodySummary(asked.format, asked.body));
     const timeoutMs = Math.max(0, call.requestOptions.timeoutMs);
     const deadlineMs = host.nowMs() + timeoutMs;
     const retry = async (unanswered: Unanswered | null): Promise<Reply> =>

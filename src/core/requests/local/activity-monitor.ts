@@ -2,6 +2,9 @@ import type { FindUser } from "../../auth/mod.ts";
 import { goDuration, isPromise, logFields } from "../../base/mod.ts";
 import type { Logger, RuntimePorts } from "../../ports/mod.ts";
 import type { EndOutcome, EndRemotely, LinkedActivityRow, LocalActivity, NodeActivity } from "../../service/mod.ts";
+import { asOwnSql } from "../../sql/results/mod.ts";
+import type { ShortReads } from "../../storage/threads/mod.ts";
+import { clientName, type Members } from "../audit/mod.ts";
 import { type Activity, linkPrefix, type TrackedActivity } from "./activity.ts";
 import type { Task } from "./task.ts";
 import type { Transactions } from "./transactions.ts";
@@ -17,6 +20,12 @@ const userMsMax = 200;
 /** Whatever holds a lock for this long is logged. It exceeds the default 5 s timeout of a bound user. */
 const heldMsMax = 6_000;
 const checkIntervalMs = 500;
+/** How long a listing waits for the main thread's reader, and how long it may occupy that thread to look up columns. */
+const loadMsMax = 500;
+const columnsMsMax = 100;
+const columnsSql = asOwnSql("SELECT lower(name) AS name FROM pragma_table_xinfo(?)");
+
+type HasColumn = (database: string | null, table: string, column: string) => boolean;
 
 const notFound: EndOutcome = { type: "not-found" };
 const stillRunning: EndOutcome = { type: "unknown", reason: "it was told to end, but has not done so yet" };
@@ -30,8 +39,10 @@ interface MonitorParts {
     readonly cluster: {
       readonly id: string;
       readonly term: number;
-      readonly configuration: { readonly members: readonly { readonly id: string; readonly address: string }[] };
+      readonly configuration: Members;
     };
+    readonly isOpen: boolean;
+    readonly shortReads: Pick<ShortReads, "load" | "queryNow">;
     readonly tasks: readonly Task[];
     readonly writer: { readonly busyMs: number; readonly isStalled: boolean };
   };
@@ -57,13 +68,17 @@ export class ActivityMonitor implements LocalActivity {
   }
 
   async list(): Promise<NodeActivity> {
-    const { writer } = this.#parts.host;
+    const { host } = this.#parts;
+    if (host.isOpen && this.#tracked(ageMsMin).length > 0)
+      await this.#within<unknown>(loadMsMax, host.shortReads.load(true), null);
+    const { writer } = host;
+    const hasColumn = this.#columnTest();
     // The holder of a lock explains all who wait, so it is never omitted for them.
     const all = this.#tracked(ageMsMin).sort(
       (one, other) => Number(other.activity.holdsLock) - Number(one.activity.holdsLock) || one.sinceMs - other.sinceMs,
     );
     const writerStalledMs = writer.isStalled ? Math.round(writer.busyMs) : null;
-    const rows = await Promise.all(all.slice(0, rowsMax).map((tracked) => this.#rowOf(tracked)));
+    const rows = await Promise.all(all.slice(0, rowsMax).map((tracked) => this.#rowOf(tracked, hasColumn)));
     return { rows, omitted: all.length - rows.length, writerStalledMs };
   }
 
@@ -91,7 +106,7 @@ export class ActivityMonitor implements LocalActivity {
   }
 
   async log(event: string, tracked: TrackedActivity): Promise<void> {
-    const { id, user, db, client, sql } = await this.#rowOf(tracked);
+    const { id, user, db, client, sql } = await this.#rowOf(tracked, this.#columnTest());
     this.#parts.log.log("store", `${event}:${logFields({ id, user, db, client })} sql=${JSON.stringify(sql)}`);
   }
 
@@ -142,19 +157,41 @@ export class ActivityMonitor implements LocalActivity {
     return [...requests, ...transactions.activities()];
   }
 
-  async #rowOf({ name, sinceMs, activity }: TrackedActivity): Promise<LinkedActivityRow> {
+  /** A word in double quotes is a value unless a column has that name, so whatever can't be looked up in time stays redacted. */
+  #columnTest(): HasColumn {
+    const { host, ports } = this.#parts;
+    const known = new Map<string, ReadonlySet<unknown>>();
+    let spentMs = 0;
+    return (database, table, column) => {
+      const key = `${database ?? ""} ${table}`;
+      if (!known.has(key) && host.isOpen && spentMs < columnsMsMax) {
+        const beganMs = ports.clock.monotonicMs();
+        const rows = host.shortReads.queryNow(
+          { sql: columnsSql, values: [table], ...(database !== null && { database }) },
+          columnsMsMax,
+        );
+        known.set(key, new Set(rows?.map(({ name }) => name)));
+        spentMs += ports.clock.monotonicMs() - beganMs;
+      }
+      return known.get(key)?.has(column) === true;
+    };
+  }
+
+  async #rowOf({ name, sinceMs, activity }: TrackedActivity, hasColumn: HasColumn): Promise<LinkedActivityRow> {
     const { host, ports, userOf } = this.#parts;
     const { authorization = null, remoteAddress } = activity.caller;
     // The request may end, and free its body, while its user is looked up.
-    const sql = activity.sql();
+    const sql = activity.sql({
+      resultTables: () => [],
+      hasColumn: (table, column) => hasColumn(activity.database, table, column),
+    });
     const link = activity.link?.() ?? null;
-    const forwarder = host.cluster.configuration.members.find(({ address }) => address === remoteAddress);
     return {
       id: this.#idOf(name, activity),
       node: host.cluster.id,
       db: activity.database,
       user: activity.user ?? (await this.#within(userMsMax, userOf({ authorization, remoteAddress }), null)),
-      client: forwarder === undefined ? remoteAddress : `via:${forwarder.id}`,
+      client: clientName(host.cluster.configuration, remoteAddress),
       age_ms: Math.round(ports.clock.monotonicMs() - sinceMs),
       state: activity.state,
       holds_lock: activity.holdsLock,

@@ -1,7 +1,8 @@
 /** How a request or transaction presents itself to the `ActivityMonitor`, and what its client hears when an administrator ends it. */
+
 import { protocolTexts } from "../../base/mod.ts";
 import type { ActivityState, Caller, EndOutcome, EndRemotely } from "../../service/mod.ts";
-import { encodeErrors, notBegun, splitBatch } from "../../sql/request/mod.ts";
+import { encodeErrors, type KnownSchema, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import {
   errorReply,
   type Failure,
@@ -25,7 +26,7 @@ export interface Activity {
   /** For a batch of queued writes that is running, the position of the one that this activity stands for. */
   readonly batchPlace?: number;
   /** Returns the statements without their values, or a description in parentheses. */
-  sql(): string;
+  sql(schema: KnownSchema): string;
   /** See `linkOf`. Null unless the request is forwarded. */
   link?(): string | null;
   end(remotely: EndRemotely): EndOutcome | Promise<EndOutcome>;

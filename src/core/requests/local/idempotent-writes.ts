@@ -97,12 +97,13 @@ export class IdempotentWrites {
     const { id, isRetry } = forwardId;
     const host = this.#host;
     const callers = [caller];
-    const { remoteAddress, authorization } = caller;
+    const { remoteAddress, authorization, isEmbedded = false } = caller;
     // The write is cancelled only when all of its callers have disconnected.
     const callersTogether: Caller = {
       isClosed: () => callers.every((one) => one.isClosed()),
       remoteAddress,
       authorization,
+      isEmbedded,
     };
     const write = { ...work, write: { forwardId: id, isRetry, isAllowed: () => leadsIn(this.#host, forwardId.term) } };
     const { promise: end, resolve } = Promise.withResolvers<WriteOutcome>();

@@ -107,9 +107,11 @@ export const isTransactional = ({ format, body }: Pick<SqlWork, "format" | "body
   summaryOf(format, body).baton !== null;
 
 /** Treats a half-closed connection as closed, because that client can't send its transaction's next request. */
-export const impatient = (client: ConnectionInfo): ConnectionInfo => ({
+export const impatient = (client: ConnectionInfo & Partial<Caller>): Caller => ({
   isClosed: () => client.isClosed(true),
   remoteAddress: client.remoteAddress,
+  authorization: client.authorization ?? null,
+  isEmbedded: client.isEmbedded === true,
 });
 
 /** Returns a client for internal SQL that is never forwarded. What only a leader can run fails with `no-leader` on a follower. */

@@ -1,7 +1,9 @@
 import { assert, type LogIndex, requestId } from "../../base/mod.ts";
 import type { LossReason, NodeEffect, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
+import type { SchemaStatement } from "../../sql/statistics/mod.ts";
 import type { CancelToken, ThreadResult } from "../../storage/work/mod.ts";
+import type { Sender } from "../audit/mod.ts";
 import type { Activity } from "./activity.ts";
 
 /** An effect with which the node ends a request that runs no statements. */
@@ -28,6 +30,8 @@ export abstract class Task {
   firstCheckMs: number | null = null;
   /** The named database whose share of requests this one counts against. */
   readonly namedDatabase: string | undefined;
+  /** The schema changes that await the outcome of their commit. */
+  schemaStatements: readonly SchemaStatement[] | null = null;
 
   constructor(connection: ConnectionInfo | null, namedDatabase?: string) {
     this.connection = connection;
@@ -56,6 +60,10 @@ export abstract class Task {
   /** Returns null for a request that is not listed, because it is the node's own business or a part of something that is. */
   describe(): Activity | null {
     return null;
+  }
+  /** Returns the sender of a queued write by its position, or with null that of the whole request. */
+  senderOf(_part: number | null): Sender | undefined {
+    return this.connection ?? undefined;
   }
   /** A named database was dropped or renamed. */
   vacated(_name: string): void {}

@@ -106,7 +106,7 @@ function activityOf({ transaction, database, origin, listing, last }: OpenStream
     database,
     user,
     caller: { remoteAddress: origin },
-    sql: () => bodySummary(last.format, last.body),
+    sql: (schema) => bodySummary(last.format, last.body, schema),
     link: () =>
       last.isForwarded && state !== "idle in transaction"
         ? linkOf(origin, last.requestOptions.options, last.body, null)

@@ -1,4 +1,4 @@
-import { type DatabaseIdentity, freeBytes, memoryShare } from "../../base/mod.ts";
+import { andThen, type DatabaseIdentity, freeBytes, logFields, logPhrase, memoryShare } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
@@ -26,7 +26,11 @@ interface QueuedWrite extends DatabaseChoice {
 }
 
 /** A submitted write. `isHeld` keeps it in the queue while its database's identity is being looked up. */
-type AddedWrite = Omit<QueuedWrite, "identity"> & { identity?: DatabaseIdentity; isHeld: boolean };
+type AddedWrite = Omit<QueuedWrite, "identity"> & {
+  identity?: DatabaseIdentity;
+  isHeld: boolean;
+  readonly client: string;
+};
 
 interface QueueItem {
   readonly write: AddedWrite;
@@ -93,6 +97,8 @@ const closedReply = textReply(unavailable("queue is closed"), 500);
  * Databases don't wait for each other's batches. A full queue applies backpressure by making clients wait.
  */
 export class QueuedWrites {
+  /** Names the sender of a failed write. Replaced once the node knows its users. */
+  userOf: (caller: Caller) => string | null | Promise<string | null> = () => null;
   readonly #batchRequestsMax: number;
   readonly #itemsMax: number;
   readonly #bodyBytesMax: number;
@@ -143,7 +149,8 @@ export class QueuedWrites {
   }
 
   add(given: QueuedWrite, lookup?: Promise<DatabaseIdentity | undefined>): Promise<QueueReply> {
-    const write: AddedWrite = { ...given, isHeld: lookup !== undefined };
+    // A socket forgets its address when it closes.
+    const write: AddedWrite = { ...given, client: given.caller.remoteAddress, isHeld: lookup !== undefined };
     const { http, queue } = this.#metrics;
     if (this.#state === "closed") return Promise.resolve(closedReply);
     http.queued_executions++;
@@ -350,7 +357,11 @@ export class QueuedWrites {
       body: joinBatch(taken.map(({ write }) => write.body)),
       ...choice,
       transaction: this.#config.writeQueueTransaction,
-      senders: taken.map(({ write }) => ({ authorization: write.caller.authorization, tableRules: write.tableRules })),
+      senders: taken.map(({ write }) => ({
+        authorization: write.caller.authorization,
+        client: write.client,
+        tableRules: write.tableRules,
+      })),
       sequenceNumber: taken.at(-1)?.sequenceNumber ?? 0n,
     };
     for (const { write } of taken) if (write.body.length >= freedBytesMin) freeBytes(write.body);
@@ -385,7 +396,11 @@ export class QueuedWrites {
     if (nowMs < this.#nextLogMs) return;
     const [message, positions] = first;
     const others = this.#unloggedFailures === 1 ? "" : `, and ${this.#unloggedFailures - 1} others failed`;
-    this.#log.log("queue", `queued write ${taken[positions[0] ?? 0]?.sequenceNumber} failed: ${message}${others}`);
+    const item = taken[positions[0] ?? 0];
+    void andThen(item === undefined ? null : this.userOf(item.write.caller), (user) => {
+      const fields = logFields({ user, db: item?.write.database });
+      this.#log.log("queue", `queued write ${item?.sequenceNumber} failed:${fields} ${logPhrase(message)}${others}`);
+    });
     this.#unloggedFailures = 0;
     this.#nextLogMs = nowMs + logIntervalMs;
   }

@@ -365,14 +365,16 @@ export class PeerService {
       return failed({ type: "refused", message: "expected queued writes and their senders" });
     const decisions = new Map<string | null, Decision>();
     const senders: (BatchSender | string)[] = [];
-    for (const [at, { authorization, hasTableRules }] of writes.senders.entries()) {
+    for (const [at, { authorization, hasTableRules, client }] of writes.senders.entries()) {
       const decision = decisions.get(authorization) ?? (await this.#judge("statements", { args, authorization }));
       if (isUnchecked(decision)) return uncheckedReply(decision);
       decisions.set(authorization, decision);
       // An empty write runs nothing, and may stand for one that an earlier round has applied.
       const mayRun =
         writes.bodies[at]?.length === 0 || isAllowed(decision, hasTableRules ? "restricted" : "statements", args);
-      senders.push(mayRun ? { authorization, tableRules: tableRulesOf(decision) } : notAuthorized("Execute").message);
+      senders.push(
+        mayRun ? { authorization, client, tableRules: tableRulesOf(decision) } : notAuthorized("Execute").message,
+      );
     }
     const body = joinBatch(writes.bodies.map((one, at) => (typeof senders[at] === "string" ? new Uint8Array(0) : one)));
     const { host, local } = this.#options;

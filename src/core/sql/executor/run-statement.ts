@@ -33,7 +33,7 @@ export function* runStatement(
   try {
     end = (scope.needsLock(statement, sql) ? yield "lock" : null) ?? scope.admit(statement, sql);
     if (end === null) {
-      run = { elapsedMs: 0, rows: 0, isOrderly: true };
+      run = { elapsedMs: 0, rows: 0, part: scope.context.batchIndex, isOrderly: true };
       end = timeRows(scope, statement, sink, run);
       while (end === "more") {
         yield "output";
@@ -46,6 +46,7 @@ export function* runStatement(
   }
   if (end !== null && isTransient(end)) scope.effects.undo(scope.isAutocommit);
   if (end !== null && statement.countsChanges && mayLeaveRows(end)) scope.failedMidway();
+  if (run !== null) scope.followSchema(statement, sql, end === null);
   scope.ended();
   // A statement can fail and yet commit, as with `OR FAIL`. The session's pages know whether it has.
   const mayKeepRows = end === null || (isOwnTransaction && isSqlError(end));

@@ -12,6 +12,7 @@ import {
 import {
   mayOnlyRead,
   type PreparedText,
+  ResultCode,
   type SqlConnection,
   type SqlError,
   type SqlStatement,
@@ -22,6 +23,7 @@ import { Effects } from "./effects.ts";
 import { Halt } from "./halt.ts";
 import { prepareInLibsqlDialect } from "./libsql-statements.ts";
 import type { RunContext } from "./run-context.ts";
+import { isDefinition, SchemaJournal } from "./schema-journal.ts";
 import { riskOfDrop } from "./table-rebuild.ts";
 
 /** Builds an error that looks like one of SQLite's own. */
@@ -31,6 +33,7 @@ const sqliteError = (code: string, message: string): Failure => ({
 });
 
 const notAllowed = sqliteError("AUTH", mayOnlyRead);
+const refusedByRules = "not authorized: this token ";
 const readOnly = sqliteError("READONLY", "attempt to write a readonly database");
 
 /** Returns whether a statement changes data or the schema. */
@@ -68,6 +71,10 @@ export class Scope {
   /** Whether foreign keys are suspended until the end of the statement or of the transaction. Null if they are not. */
   #foreignKeysOffUntil: "statement" | "transaction" | null = null;
   #preparedCount = 0;
+  /** Null unless the open transaction has changed the schema. */
+  #journal: SchemaJournal | null = null;
+  /** The state before the running statement, if that is a CREATE, ALTER or DROP. */
+  #definition: { readonly generation: number; readonly beganMs: number } | null = null;
 
   constructor(context: RunContext, kind: Scope["kind"], mayWrite: boolean) {
     this.context = context;
@@ -121,6 +128,7 @@ export class Scope {
     this.effects.next(this.isAutocommit);
     const outcome = type === "commit" ? context.runWatched("COMMIT") : context.runWithoutLimit(type.toUpperCase());
     if (outcome.ok) this.mode = mode;
+    if (outcome.ok || this.isAutocommit) this.closeJournal(outcome.ok && type === "commit");
     this.hasTransientError ||= !outcome.ok && isTransient(outcome.error);
     if (this.isAutocommit && (type === "rollback" || !outcome.ok)) this.effects.undo(true);
     this.#resumeForeignKeys();
@@ -134,6 +142,7 @@ export class Scope {
 
   /** Called before a statement's first step. Returns the reason why it can't run, or null. */
   admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
+    if (this.#journal !== null && this.isAutocommit) this.closeJournal(false);
     if (statement.outsideTransaction) this.#followForeignKeysPragma(sql);
     if (!isWrite(statement)) return null;
     if (this.earlierForeignKeys === "off") {
@@ -142,6 +151,9 @@ export class Scope {
     }
     const risk = this.earlierForeignKeys === "unknown" ? riskOfDrop(this.connection, sql) : null;
     if (risk !== null) return sqliteError("CONSTRAINT", risk);
+    this.#definition = isDefinition(statement, sql)
+      ? { generation: this.connection.schema.generation, beganMs: this.context.clock.nowMs() }
+      : null;
     this.wrote = true;
     this.effects.write();
     this.mayHaveChanged = true;
@@ -176,6 +188,24 @@ export class Scope {
     this.#foreignKeysOffUntil = null;
   }
 
+  /** Records what an admitted statement has done to the schema. With IF EXISTS or IF NOT EXISTS, that may be nothing. */
+  followSchema(statement: SqlStatement, sql: Uint8Array, hasSucceeded: boolean): void {
+    const before = this.#definition;
+    this.#definition = null;
+    if (hasSucceeded && before !== null && before.generation !== this.connection.schema.generation) {
+      this.#journal ??= new SchemaJournal();
+      this.#journal.add(this.context, sql, before.beganMs);
+    }
+    if (this.#journal === null) return;
+    if (hasSucceeded && statement.kind === "transaction") this.#journal.follow(sql);
+    if (this.isAutocommit) this.closeJournal(hasSucceeded);
+  }
+
+  protected closeJournal(isCommitted: boolean): void {
+    if (isCommitted && this.#journal !== null) this.context.collector?.changedSchema(this.#journal.statements);
+    this.#journal = null;
+  }
+
   /** Called after a statement, even if it has failed. */
   ended(): void {
     this.#resumeForeignKeys();
@@ -191,6 +221,8 @@ export class Scope {
     this.tally.faults++;
     this.hasTransientError ||= isTransient(error);
     if (!isSqlError(error)) return;
+    if (error.code === ResultCode.auth && error.message.startsWith(refusedByRules))
+      this.context.collector?.refused(this.connection.tenant?.name ?? null, this.context.batchIndex, error.message);
     if (isConstraint(error.code)) this.tally.constraints++;
     this.checkLimit();
   }
@@ -263,6 +295,7 @@ export class GroupScope extends SnapshotScope {
     if (type === "rollback") this.context.runWithoutLimit("ROLLBACK TO quolite_request");
     if (type === "begin") this.context.runKeepingChanges("SAVEPOINT quolite_request");
     else this.context.runWatched("RELEASE quolite_request");
+    this.closeJournal(type === "commit");
     return null;
   }
 

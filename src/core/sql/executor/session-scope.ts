@@ -259,6 +259,8 @@ export class SessionScope extends Scope {
       this.#leaveMainThread();
       return super.change(type);
     }
+    // The writer commits what is rolled back here.
+    this.closeJournal(true);
     const error = super.change("rollback");
     const mayHaveChanged =
       record.counters.totalChanges !== this.connection.totalChanges ||

@@ -1,4 +1,4 @@
-import { assert } from "../../base/mod.ts";
+import { assert, type RequestId } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, beginsAsDump, DumpLoad, keepLeases, leasesIn, MigrationHistory } from "../dump/mod.ts";
 import { foreignKeysOf, type ParsedBody } from "../request/mod.ts";
@@ -190,6 +190,7 @@ class Run implements ReadRun {
   /** When the latest pause began. Null until the first chunk has been sent. */
   #pausedAtMs: number | null = null;
   #isClosed = false;
+  #request: RequestId | null = null;
 
   constructor(scope: Scope, endpoint: StatementEndpoint, body: ParsedBody, options: StatementOptions, limit: RunLimit) {
     const { connection, context } = scope;
@@ -234,9 +235,12 @@ class Run implements ReadRun {
 
   next(bytesMax: number): ReadStep {
     const scope = this.#scope;
-    const { clock, output } = scope.context;
+    const { clock, output, collector } = scope.context;
     const hasSent = this.#pausedAtMs !== null;
     if (this.#pausedAtMs !== null) scope.pausedMs += clock.monotonicMs() - this.#pausedAtMs;
+    // Other requests run between the chunks.
+    if (hasSent) collector?.begin(this.#request);
+    else this.#request = collector?.request ?? null;
     scope.pauseBytes = bytesMax;
     try {
       const step = this.#steps.next(null);

@@ -6,7 +6,7 @@ import { decodeContinuation, parseJson } from "../../base/mod.ts";
 import { type BodyFormat, isHrana } from "../results/mod.ts";
 import { joinBatch, lengthBytes, splitBatch } from "./batch.ts";
 import { decodeBaton } from "./hrana-stream.ts";
-import { sqlSummary } from "./sql-summary.ts";
+import { type KnownSchema, sqlSummary } from "./sql-summary.ts";
 
 /** How much of a body `bodySummary` reads. */
 const bodyHeadBytes = 16 * 1024;
@@ -73,12 +73,12 @@ export function bodyHead(format: BodyFormat | null, body: Uint8Array): Uint8Arra
 }
 
 /** Returns the first different statements of a body, without their values. A BEGIN is shown only if nothing follows it. */
-export function bodySummary(format: BodyFormat | null, body: Uint8Array): string {
+export function bodySummary(format: BodyFormat | null, body: Uint8Array, schema?: KnownSchema): string {
   if (format === null) return "(change of databases or tokens)";
   const shown = new Set<string>();
   let fallback = "(unknown SQL)";
   for (const text of textsOf(format, body.subarray(0, bodyHeadBytes))) {
-    const summary = sqlSummary(new TextEncoder().encode(text));
+    const summary = sqlSummary(new TextEncoder().encode(text), undefined, schema);
     if (summary.toUpperCase().startsWith("BEGIN") && !summary.includes(";")) fallback = summary;
     else if (summary !== "") shown.add(summary);
     if (shown.size === statementsMax) break;

@@ -20,7 +20,9 @@ export interface KnownSchema {
 
 const wordSet = (words: string): ReadonlySet<string> => new Set(words.split(" "));
 const beforeTable = wordSet("from join into update table");
-const beforeName = wordSet(". as set with recursive index view trigger column exists collate over window");
+const beforeName = wordSet(
+  ". as set with recursive index view trigger column exists collate over window drop rename to",
+);
 const beforeOperand = wordSet("( , = < > + - * / select where and or between when then else is limit offset");
 const afterOrdinal = wordSet(", ) ; asc desc nulls collate having order limit union except intersect");
 const afterSortKeys = wordSet("having limit select values window returning rows range groups ;");
@@ -88,6 +90,8 @@ function redact(tokens: readonly Token[], schema?: KnownSchema): Piece[] {
         isName ??= nameTest(tokens, words, schema);
         return isClosed(token) && isName(nameOf(token));
       case "string":
+        // SQLite accepts a string as the name of a table.
+        return words[0] === "drop" && at <= 4 && ["table", "exists"].includes(words[at - 1] ?? "") && isClosed(token);
       case "comment":
         return false;
     }

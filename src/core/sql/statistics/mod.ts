@@ -2,5 +2,7 @@
 
 export { SlowLog } from "./slow-log.ts";
 export * from "./statement-collector.ts";
+export * from "./statement-notes.ts";
 export * from "./statement-rows.ts";
 export { StatementTable } from "./statement-table.ts";
+export { summarize } from "./summaries.ts";

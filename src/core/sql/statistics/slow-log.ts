@@ -1,6 +1,7 @@
 import { goDuration, type LogFields, logFields } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { Allowance } from "./allowance.ts";
+import type { StatementNote } from "./statement-notes.ts";
 
 const linesInBurst = 10;
 const linesPerSecond = 1;
@@ -10,23 +11,27 @@ export class SlowLog {
   /** Shortest reported duration. */
   readonly slowMs: number;
   readonly #clock: Clock;
-  readonly #write: (text: string) => void;
   readonly #lines = new Allowance(linesInBurst, linesPerSecond);
   #skipped = 0;
 
-  constructor(slowMs: number, clock: Clock, write: (text: string) => void) {
+  constructor(slowMs: number, clock: Clock) {
     this.slowMs = slowMs;
     this.#clock = clock;
-    this.#write = write;
   }
 
-  add(elapsedMs: number, summary: string, fields: LogFields): void {
+  /** Returns null if the thread has logged too much. */
+  noteOf(elapsedMs: number, summary: string, fields: LogFields, part: number | null): StatementNote | null {
     if (!this.#lines.take(1, this.#clock.monotonicMs())) {
       this.#skipped++;
-      return;
+      return null;
     }
-    const others = this.#skipped === 0 ? "" : ` (${this.#skipped} others since the last line)`;
-    this.#write(`${goDuration(Math.round(elapsedMs))}: ${summary}${logFields(fields)}${others}`);
+    const skipped = this.#skipped;
     this.#skipped = 0;
+    return {
+      type: "slow",
+      part,
+      text: `${goDuration(Math.round(elapsedMs))}: ${summary}${logFields(fields)}`,
+      skipped,
+    };
   }
 }

@@ -6,12 +6,14 @@
  * and only when one is used up does the thread sample the quick runs that would need it. So counts are exact on a quiet node, and on a busy
  * one whose statements have parameters.
  */
+import type { LogFields, RequestId } from "../../base/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 import { type ParsedBody, sqlSummary } from "../request/mod.ts";
 import { isOwnSql } from "../results/mod.ts";
 import type { SqlConnection, SqlStatement } from "../sqlite/mod.ts";
 import { Allowance } from "./allowance.ts";
 import type { SlowLog } from "./slow-log.ts";
+import { addSchemaStatement, type SchemaStatement, type SendNote, type StatementNote } from "./statement-notes.ts";
 import type { StatementRow } from "./statement-rows.ts";
 import { Summaries, summarize } from "./summaries.ts";
 
@@ -33,9 +35,9 @@ const ownMsMin = 100;
 /** Number of runs that can be retracted from an attempt. Consecutive runs of one statement count as one. */
 const retractableMax = 4096;
 
-/** A line of the slow query log, or sums for the node's table. */
+/** A note for the logs, or sums for the node's table. */
 export type StatementReport =
-  | { readonly type: "slow"; readonly text: string }
+  | { readonly type: "note"; readonly request: RequestId | null; readonly note: StatementNote }
   | { readonly type: "statements"; readonly rows: readonly StatementRow[] }
   /** A named database's quota has refused a write. */
   | { readonly type: "quota"; readonly database: string; readonly bytesMax: number };
@@ -45,12 +47,19 @@ export interface StatementRun {
   /** Without pauses for the client or for a lock. */
   elapsedMs: number;
   rows: number;
+  /** The position of a queued write in its batch. */
+  readonly part: number;
   /** False if an exception has ended the run, after which its connection must not be used. */
   isOrderly: boolean;
 }
 
 /** What has been counted for a request that may yet be abandoned and run again. */
 export interface Attempt {
+  readonly request: RequestId | null;
+  /** The schema changes that SQLite has committed, or null if there are none. */
+  schemaStatements: SchemaStatement[] | null;
+  /** The last `part` with a refusal. Only the first refusal of each is noted. */
+  refusedPart: number | null;
   readonly counted: { readonly row: StatementRow; calls: number; rows: number }[];
   statements: number;
   totalMs: number;
@@ -64,6 +73,7 @@ export class StatementCollector {
   readonly #report: (rows: readonly StatementRow[]) => void;
   readonly #slowLog: SlowLog | null;
   readonly #slowMs: number;
+  readonly #sendNote: SendNote | null;
   readonly #allowance = new Allowance(allowanceUs.burst, allowanceUs.perSecond);
   readonly #newSummaries = new Allowance(newSummaries.burst, newSummaries.perSecond);
   /** The unreported sums, by summary and database. */
@@ -79,11 +89,13 @@ export class StatementCollector {
     ports: { readonly clock: Clock; readonly timers: Pick<Timers, "after"> },
     report: (rows: readonly StatementRow[]) => void,
     slowLog: SlowLog | null = null,
+    sendNote: SendNote | null = null,
   ) {
     this.#clock = ports.clock;
     this.#timers = ports.timers;
     this.#report = report;
     this.#slowLog = slowLog;
+    this.#sendNote = sendNote;
     this.#slowMs = slowLog?.slowMs ?? Number.POSITIVE_INFINITY;
   }
 
@@ -114,17 +126,53 @@ export class StatementCollector {
     row.autoIndexes += weight * autoIndexRows;
     row.isEstimated ||= weight > 1;
     if (this.#attempt !== null) note(this.#attempt, row, weight, run);
-    if (isSlow) this.#slowLog?.add(elapsedMs, row.sql, { db, scanned: `${scanSteps}` });
+    if (isSlow) this.#logSlow(elapsedMs, row.sql, { db, scanned: `${scanSteps}` }, run.part);
+  }
+
+  /** Records that table rules have refused a statement. */
+  refused(db: string | null, part: number, reason: string): void {
+    if (this.#attempt === null || this.#attempt.refusedPart === part) return;
+    this.#attempt.refusedPart = part;
+    this.#sendNote?.(this.#attempt.request, { type: "refusal", db, part, reason });
+  }
+
+  /** Records the schema changes of a transaction that SQLite has committed. `end` reports them. */
+  changedSchema(statements: readonly SchemaStatement[]): void {
+    if (this.#attempt === null) return;
+    this.#attempt.schemaStatements ??= [];
+    for (const statement of statements) addSchemaStatement(this.#attempt.schemaStatements, statement);
+  }
+
+  /** Takes back the schema changes of an attempt that was rolled back as a whole. */
+  undone(attempt: Attempt | null = this.#attempt): void {
+    if (attempt === null || attempt.schemaStatements === null) return;
+    attempt.schemaStatements = null;
+    this.#sendNote?.(attempt.request, { type: "schema", statements: [] });
+  }
+
+  /** The request of the current attempt. */
+  get request(): RequestId | null {
+    return this.#attempt?.request ?? null;
   }
 
   /** Begins an attempt, to which all runs belong until the next one begins. */
-  begin(): Attempt {
-    this.#attempt = { counted: [], statements: 0, totalMs: 0, slowestMs: 0, slowest: null };
+  begin(request: RequestId | null = null): Attempt {
+    this.#attempt = {
+      request,
+      schemaStatements: null,
+      refusedPart: null,
+      counted: [],
+      statements: 0,
+      totalMs: 0,
+      slowestMs: 0,
+      slowest: null,
+    };
     return this.#attempt;
   }
 
   /** Takes back the calls and returned rows of an attempt whose request will run again. Its time and work were spent, so they stay. */
   retract(attempt: Attempt | null = this.#attempt): void {
+    this.undone(attempt);
     for (const { row, calls, rows } of attempt?.counted.splice(0) ?? []) {
       // If `row` has been reported, the next report corrects it.
       const pending = this.#rowOf(row.sql, row.db);
@@ -133,15 +181,25 @@ export class StatementCollector {
     }
   }
 
-  /** Logs the current attempt if it was slow although none of its statements was. `elapsedMs` also covers preparing them, which may have failed. */
+  /**
+   * Reports the current attempt's schema changes, and logs it if it was slow although none of its statements was. `elapsedMs` also covers
+   * preparing them, which may have failed.
+   */
   end(elapsedMs: number = this.#attempt?.totalMs ?? 0, body?: ParsedBody, database?: string): void {
+    const changes = this.#attempt?.schemaStatements;
+    if (changes) this.#sendNote?.(this.request, { type: "schema", statements: changes });
     if (this.#attempt === null || elapsedMs < this.#slowMs) return;
     const { slowest, slowestMs, statements } = this.#attempt;
     const [first] = body?.statements ?? [];
     const summary = slowest?.sql ?? (first && sqlSummary(first.sql));
     if (summary === undefined || slowestMs >= this.#slowMs) return;
     const rest = statements > 1 ? `, slowest of ${statements} statements` : "";
-    this.#slowLog?.add(elapsedMs, `${summary}${rest}`, { db: slowest?.db ?? database ?? null });
+    this.#logSlow(elapsedMs, `${summary}${rest}`, { db: slowest?.db ?? database ?? null }, null);
+  }
+
+  #logSlow(elapsedMs: number, summary: string, fields: LogFields, part: number | null): void {
+    const slow = this.#slowLog?.noteOf(elapsedMs, summary, fields, part);
+    if (slow) this.#sendNote?.(this.request, slow);
   }
 
   /** Reports the pending sums, and leaves no timer behind. */

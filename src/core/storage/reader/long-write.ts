@@ -183,13 +183,14 @@ export class LongWrite {
         );
       },
     };
-    parts.collector?.begin();
+    parts.collector?.begin(job.request.id);
     const outcome = new RequestKeys(parts, true).run(job, { connection, runner }, "alone", limit);
     const reason = limit.stopReason();
     // The writer may have the memory or the disk space that was lacking here.
     const isShort = runner.hasTransientError && reason === null && !pages.isOverQuota;
     if (this.#needsWriter || isShort) parts.collector?.retract();
     if (!("result" in outcome) || reason === "stopped" || isShort) return null;
+    if (outcome.type === "undone") parts.collector?.undone();
     parts.collector?.end(timed.elapsedMs, job.body, name);
     job.result = outcome.result;
     if (outcome.type === "undone") {

@@ -209,7 +209,7 @@ export class ReaderWorker {
     }
     const run = shown.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
     if ("to" in run) return run;
-    this.#parts.collector?.begin();
+    this.#parts.collector?.begin(id);
     limit.stopAtMs = this.#contention?.trialMs ?? 0;
     const first = run.next(chunkBytes);
     limit.stopAtMs = 0;

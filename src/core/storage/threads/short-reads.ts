@@ -211,7 +211,12 @@ export class ShortReads {
   /** Runs a point read of the node itself, which must not wait for a reader thread. Returns null if it fails. */
   async urgentQuery(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
     await this.load(true);
-    return this.#query({ sql, values }, inlineRead.urgentMs, true);
+    return this.queryNow({ sql, values }, inlineRead.urgentMs);
+  }
+
+  /** Like `urgentQuery`, but returns null unless the reader is loaded. */
+  queryNow(read: DirectRead, limitMs: number): DirectRow[] | null {
+    return this.#query(read, limitMs, true);
   }
 
   #query(read: DirectRead, limitMs: number, isUrgent: boolean): DirectRow[] | null {

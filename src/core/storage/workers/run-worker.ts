@@ -128,8 +128,13 @@ function scriptPlace({ isThread, post }: WorkerScope, shared: SharedCalls | null
 }
 
 function collectorOf({ slowMs }: StatementSettings, ports: ProgramPorts, post: Post): StatementCollector {
-  const slowLog = new SlowLog(slowMs, ports.clock, (text) => post({ type: "slow", text }));
-  return new StatementCollector(ports, (rows) => post({ type: "statements", rows }), slowLog);
+  const slowLog = new SlowLog(slowMs, ports.clock);
+  return new StatementCollector(
+    ports,
+    (rows) => post({ type: "statements", rows }),
+    slowLog,
+    (request, note) => post({ type: "note", request, note }),
+  );
 }
 
 const quotaPort = (post: (message: FromEngine) => void): Pick<DirPorts, "quotaReached"> => ({

@@ -22,6 +22,7 @@ export const transactionLimits = {
 
 /** A node for requests in progress. The test plays the consensus and the threads. */
 export class HostDouble implements RequestContext {
+  readonly statementLog = null;
   readonly cancelTokens = new CancelTokenPool();
   readonly metrics = createMetrics();
   readonly servedBy = "h:4001";

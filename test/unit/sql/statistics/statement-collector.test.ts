@@ -43,12 +43,14 @@ class Thread {
       return () => void this.timers.delete(run);
     };
     const clock = { nowMs: () => 0, monotonicMs };
-    const slowLog = new SlowLog(10, clock, (text) => this.lines.push(text));
+    const slowLog = new SlowLog(10, clock);
     const report = (rows: readonly StatementRow[]): void => {
       this.reported.push(...rows);
       this.table.add(rows);
     };
-    this.collector = new StatementCollector({ clock, timers: { after } }, report, slowLog);
+    this.collector = new StatementCollector({ clock, timers: { after } }, report, slowLog, (_request, note) => {
+      if (note.type === "slow") this.lines.push(note.text + (note.skipped === 0 ? "" : ` skipped=${note.skipped}`));
+    });
     this.runner = new StatementRunner(this.connection, clock, undefined, this.collector);
     this.connection.run(
       "CREATE TABLE t(a, b); INSERT INTO t(a) VALUES (1), (2), (3); CREATE VIEW v AS SELECT * FROM t",
@@ -183,7 +185,7 @@ test("the slow log has a line for many quick statements, and counts the lines th
   thread.run(...Array<string>(11).fill("SELECT 1"));
   thread.nowMs += 1000;
   thread.run("SELECT 1");
-  expect(thread.lines.slice(10)).toEqual(["10ms: SELECT ? db=shop scanned=0 (2 others since the last line)"]);
+  expect(thread.lines.slice(10)).toEqual(["10ms: SELECT ? db=shop scanned=0 skipped=2"]);
 });
 
 test("an ORM's long query keeps its conditions and the aliases that they use", () => {
