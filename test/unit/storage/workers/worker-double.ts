@@ -37,8 +37,8 @@ export class WorkerDouble<To, From extends Typed> {
       isThread: false,
       data: { extensions: { packs: [], files: [] }, memory: memory.share(), ...data },
       post: (message, transfer) => {
-        // Statistics may come between any two answers.
-        if ((message as From).type === "statements") return;
+        // Statistics and notes for the logs may come between any two answers.
+        if (["statements", "note"].includes((message as From).type)) return;
         this.#received.push(structuredClone(message as From, { transfer: [...(transfer ?? [])] }));
         this.#wake?.();
       },
