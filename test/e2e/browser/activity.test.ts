@@ -79,6 +79,9 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(scan, /<img src=x.*shop · .* rows scanned, 3 returned/);
     await scan.getByRole("link", { name: "Explain" }).click();
     await tab.shows(".grid, .fault", "SCAN t");
+    // Own SQL counts only from 100 ms on.
+    const { statements } = JSON.parse(await recorded()) as { statements: { sql: string; max_ms: number }[] };
+    expect(statements.filter(({ sql, max_ms }) => sql.includes("pragma_") && max_ms < 100)).toEqual([]);
 
     tab.expected.push(connectionLost);
     await cluster.node(2).kill();
