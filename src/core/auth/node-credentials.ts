@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../base/mod.ts";
+import { done, failed, isPromise, type Outcome } from "../base/mod.ts";
 import type { Logger } from "../ports/mod.ts";
 import type { ClusterKeys } from "./cluster-key.ts";
 import type { FindUser } from "./credential-store.ts";
@@ -35,6 +35,6 @@ export async function openCredentials(
 export function loggedUserOf({ userOf, keyed }: NodeCredentials): FindUser {
   return (origin) => {
     const user = keyed?.uses.lastNameOf(origin.authorization) ?? userOf(origin);
-    return user instanceof Promise ? user.catch(() => null) : user;
+    return isPromise(user) ? user.catch(() => null) : user;
   };
 }
