@@ -160,6 +160,7 @@ async function checkDefaultOnly(node: MemberProcess): Promise<void> {
   const owner = { node, token: admin };
   const terms = { perms, db: "(default)" };
   expect(await call(owner, "POST /tokens/loose", terms)).toContain("default database needs tables");
+  expect(await call(owner, "POST /tokens/loose", { perms, db: "default" })).toContain('set db to "(default)"');
   const token = await createToken(node, `analyst-${node.id}`, { ...terms, tables: { "*": ["read", "insert"] } });
   const client = { node, token };
   expect(await call(owner, "GET /tokens")).toContain('"db":"(default)"');

@@ -28,7 +28,7 @@ import {
 } from "../../service/mod.ts";
 import type { TokenCommand, TokenRow } from "../../sql/request/mod.ts";
 import { asOwnSql, plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
-import { decodeRights } from "./stored-rights.ts";
+import { decodeRights, defaultDatabase } from "./stored-rights.ts";
 import { shared, TokenCache } from "./token-cache.ts";
 import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
 
@@ -157,6 +157,12 @@ export class Tokens {
     const row = { name, hash: subject === null ? hashOfSecret(secret) : hashOfSubject(subject), ...terms.value };
     const token = { ...row, seal: sealOf(this.#keys.current[0], row) };
     const refused = await this.#command({ type: "add-token", token }, call, caller);
+    if (
+      refused?.type === "text" &&
+      refused.code === "NO_SUCH_DATABASE" &&
+      (token.db === "default" || token.db === "main")
+    )
+      return refusal(refused.code, `${refused.message}\nfor the default database, set db to "${defaultDatabase}"`);
     return refused ?? { type: "done", value: { ...reportOf(token), ...(subject === null && { secret }) } };
   }
 
