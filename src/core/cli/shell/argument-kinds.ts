@@ -26,3 +26,6 @@ export function looksLikeInput(argument: string): boolean {
   const name = firstWord(text) === "select" ? /^\w+[-./][a-z][\w./-]*$/i : /^\w+[-./\\:]\w/;
   return token !== null && beginsStatement(token) && !name.test(text);
 }
+
+/** Returns whether an argument is more likely a file's name than mistyped SQL or a command of psql, such as `\dt`. */
+export const looksLikePath = (text: string): boolean => /^[^\s;(\\]*$|^\S*\/|^\S+\\|\.(?:pem|crt|cert?)$/i.test(text);

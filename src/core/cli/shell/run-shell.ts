@@ -32,6 +32,10 @@ export async function runShell(ports: RuntimePorts, args: readonly string[]): Pr
     return 0;
   }
   const { work } = value;
+  const { scheme, caFile } = value.settings;
+  // A single mistyped word can't be told from the name of a file that HTTP doesn't need.
+  if (!isRqlite && work.lines.length === 0 && scheme === "http" && caFile !== "" && !files.exists(caFile))
+    system.writeError('warning: -c (--ca-cert) names no file and is ignored. To run SQL, write quolite sql "SQL"\n');
   const token = readToken(system);
   try {
     if (!token.ok) throw new CommandError(token.error);

@@ -2,7 +2,7 @@ import { databaseNameError, done, failed, type Outcome, parseGoDuration } from "
 import type { ListedOption } from "../../config/mod.ts";
 import type { TransferTimeout } from "../../ports/mod.ts";
 import { connectionOptions, readNodeUrls, type TlsSettings } from "../connection/mod.ts";
-import { looksLikeAddress, looksLikeInput } from "./argument-kinds.ts";
+import { looksLikeAddress, looksLikeInput, looksLikePath } from "./argument-kinds.ts";
 import { allModes } from "./table-text.ts";
 
 /** Option of the shell. The names, defaults and ways to write them are rqlite's. */
@@ -211,7 +211,11 @@ const silentOptions = ["ca-cert", "client-cert", "client-key", "alternatives"] a
 
 /** Returns an error for an argument in the place where another program's shell takes it. It quotes no URL, which may have a password. */
 function misplacedArgument({ given, lines }: Arguments, exists: (path: string) => boolean): string | null {
-  const name = silentOptions.find((one) => looksLikeInput(given.get(one) ?? "") && !exists(given.get(one) ?? ""));
+  const name = silentOptions.find((one) => {
+    const value = given.get(one) ?? "";
+    const isMistypedSql = one === "ca-cert" && lines.length === 0 && !looksLikePath(value);
+    return (isMistypedSql || looksLikeInput(value)) && !exists(value);
+  });
   if (name !== undefined)
     return `-${options[name].short} (--${name}) expects ${options[name].placeholder}, found SQL or a command. To run it, write quolite sql "SQL"`;
   const [first = ""] = lines;

@@ -52,6 +52,9 @@ export function treeText(value: JsonObject, indent = ""): string {
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, member]) => {
       if (member === null) return "";
+      // Other lists keep rqlite's single line, which scripts may parse.
+      if (name === "threads" && isList(member))
+        return `${indent}${name}:\n${member.map((item, at) => treeText({ [at]: item }, `${indent}  `)).join("")}`;
       return isObject(member)
         ? `${indent}${name}:\n${treeText(member, `${indent}  `)}`
         : `${indent}${name}: ${goText(member)}\n`;

@@ -121,6 +121,10 @@ test.each<[string[], object]>([
     ["-client-cert", "c", "-client-key", "k", "-d", "a"],
     { settings: { certFile: "c", keyFile: "k" }, work: { database: "a" } },
   ],
+  [["-c", ""], { type: "run" }],
+  [["-c", "/my certs/ca"], { type: "run" }],
+  [["-c", "our ca.pem"], { type: "run" }],
+  [["-c", "C:\\my certs\\ca"], { type: "run" }],
   [["-c", "update.pem"], { settings: { caFile: "update.pem" } }],
   [["-c", "release ca"], { settings: { caFile: "release ca" } }],
   [["-separator", "-db", "x"], { work: { separator: "-db" } }],
@@ -133,6 +137,10 @@ test.each<[string[], object]>([
 
 test.each([
   [["-c", "DELETE FROM t"], 'quolite sql "SQL"'],
+  [["-c", "SELEC 1"], 'quolite sql "SQL"'],
+  [["-c", "DELET FROM main.t"], 'quolite sql "SQL"'],
+  [["-c", "vacum;"], 'quolite sql "SQL"'],
+  [["-c", "\\dt"], 'quolite sql "SQL"'],
   [["-cvacuum"], 'quolite sql "SQL"'],
   [["-c", ".tables"], 'quolite sql "SQL"'],
   [["-a", "/* all */ DELETE FROM t"], 'quolite sql "SQL"'],
