@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { runQuolite } from "../../../src/core/cli/mod.ts";
 import type { HttpClient, Process } from "../../../src/core/ports/mod.ts";
 import { open, ports } from "../../support/this-runtime.ts";
@@ -15,12 +15,17 @@ function file(name: string, text: string): string {
   return join(dir, name);
 }
 
+let token = "secret";
+
 /** `seen` has the origin, credentials and authorities of the command's requests. */
 async function run(...commandLine: string[]) {
   const result = { code: -1, out: "", error: "", seen: new Set<string>() };
   const request: HttpClient["request"] = async ({ method, url, headers, body, tls }) => {
     result.seen.add(`${new URL(url).origin} ${new Headers(headers).get("authorization")} ${tls?.authorities}`);
-    const response = await db.fetch(url, { method, body } as RequestInit);
+    const isRefused = url.startsWith("http://secured/") && !new Headers(headers).has("authorization");
+    const response = isRefused
+      ? new Response("", { status: 401 })
+      : await db.fetch(url, { method, body } as RequestInit);
     return {
       status: response.status,
       statusText: "",
@@ -32,7 +37,7 @@ async function run(...commandLine: string[]) {
     ...ports.process,
     program: "quolite",
     commandLine,
-    env: (name) => (name === "QUOLITE_TOKEN" ? "secret" : undefined),
+    env: (name) => (name === "QUOLITE_TOKEN" ? token : undefined),
     onSignal: () => undefined,
     writeOut(text) {
       result.out += text;
@@ -89,4 +94,33 @@ test.each([
   ["only one of -db, -prefix and -all", 2, ["migrate", "-d", "a", "-all", dir]],
 ])("a wrong command line is told: %s", async (text, code, args) => {
   expect(await run(...args)).toMatchObject({ code, out: "", error: expect.stringContaining(text) });
+});
+
+test("bench ignores a malformed QUOLITE_TOKEN with a warning", async () => {
+  token = "two\nlines";
+  onTestFinished(() => {
+    token = "secret";
+  });
+  expect(await run("bench", "-n", "1", "DROP TABLE IF EXISTS absent")).toMatchObject({
+    code: 0,
+    error: expect.stringContaining("warning: QUOLITE_TOKEN"),
+  });
+});
+
+test("the shell warns of a -c that names no file", async () => {
+  // The missing database ends the shell before it reads its input.
+  expect((await run("sql", "-c", "VACUM", "-d", "absent")).error).toContain("-c (--ca-cert) names no file");
+});
+
+test(".status shows each thread as a block", async () => {
+  expect((await run("sql", ".status memory")).out).toMatch(/threads:\n {4}0:\n(?: {6}.*\n)* {6}role: main\n/);
+});
+
+test.each([
+  ["open", ["null"]],
+  ["secured", ["null", "Bearer secret"]],
+])("bench -a %s sends the credentials %j", async (host, sent) => {
+  const { code, seen } = await run("bench", "-a", host, "-n", "2", "DROP TABLE IF EXISTS absent");
+  expect(code).toBe(0);
+  expect([...seen]).toEqual(sent.map((header) => `http://${host} ${header} undefined`));
 });
