@@ -1,5 +1,6 @@
-import { withoutSecrets } from "../base/mod.ts";
+import { logPhrase } from "../base/mod.ts";
 import type { Timers } from "./clock.ts";
+import { LineQuotas } from "./line-quotas.ts";
 import type { Logger } from "./logger.ts";
 
 const periodMinutes = 10;
@@ -15,44 +16,23 @@ const topics = {
 export class LimitedLog {
   readonly #topic: keyof typeof topics;
   readonly #log: Logger;
-  readonly #timers: Pick<Timers, "after">;
-  readonly #linesBySource = new Map<string, number>();
-  #lines = 0;
-  #omitted = 0;
+  readonly #quotas: LineQuotas;
 
   constructor(topic: keyof typeof topics, log: Logger, timers: Pick<Timers, "after">) {
     this.#topic = topic;
     this.#log = log;
-    this.#timers = timers;
+    this.#quotas = new LineQuotas(periodMinutes * 60_000, timers, (subject, count) =>
+      log.log(topics[topic].module, `lines about ${subject} omitted in the last ${periodMinutes} minutes: ${count}`),
+    );
   }
 
   /** `text` may quote what a guest has sent. */
   add(source: string, text: string): void {
-    const { perSource, total } = topics[this.#topic];
-    const lines = this.#linesBySource.get(source) ?? 0;
-    if (lines >= perSource || this.#lines >= total) {
-      this.#omitted++;
-      return;
-    }
-    if (this.#lines === 0) this.#timers.after(periodMinutes * 60_000, () => this.#endPeriod(), "background");
-    this.#lines++;
-    this.#linesBySource.set(source, lines + 1);
-    this.#log.log(
-      topics[this.#topic].module,
-      withoutSecrets(text)
-        .slice(0, lineLengthMax)
-        .replace(/\p{Cc}/gu, " "),
-    );
-  }
-
-  #endPeriod(): void {
-    if (this.#omitted > 0)
-      this.#log.log(
-        topics[this.#topic].module,
-        `lines about ${this.#topic} omitted in the last ${periodMinutes} minutes: ${this.#omitted}`,
-      );
-    this.#linesBySource.clear();
-    this.#lines = 0;
-    this.#omitted = 0;
+    const { module, perSource, total } = topics[this.#topic];
+    const limits = [
+      [`source ${source}`, perSource],
+      ["total", total],
+    ] as const;
+    if (this.#quotas.take(limits, this.#topic)) this.#log.log(module, logPhrase(text).slice(0, lineLengthMax));
   }
 }

@@ -69,6 +69,7 @@ export {
   webSocketRefusal,
 } from "./http-server.ts";
 export { LimitedLog } from "./limited-log.ts";
+export { LineQuotas } from "./line-quotas.ts";
 export type { Logger } from "./logger.ts";
 export { type DatabaseOutput, databaseCompanions, type Output, type Outputs } from "./outputs.ts";
 export {

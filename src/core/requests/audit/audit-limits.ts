@@ -3,7 +3,7 @@
  * of line has quotas for each text and each user, which are much smaller than its total. An omitted line uses up no quota: a statement
  * that is repeated in 10,000 tenants leaves room for every other statement, and a noisy user leaves room for every other user.
  */
-import type { Timers } from "../../ports/mod.ts";
+import { LineQuotas, type Timers } from "../../ports/mod.ts";
 
 const windowMs = 60_000;
 /** Lines in a window. `repeats` are those with both the same text and the same user. */
@@ -22,8 +22,6 @@ const subjects = {
   refusal: "refused statements",
   token: "refused tokens",
 };
-/** Beyond this number of counts, omitted lines are counted without their user. */
-const omissionsMax = 20;
 
 export interface AuditLine {
   readonly kind: keyof typeof quotas;
@@ -35,19 +33,15 @@ export interface AuditLine {
 }
 
 export class AuditLimits {
-  readonly #timers: Pick<Timers, "after">;
   readonly #write: (line: string) => void;
-  readonly #used = new Map<string, number>();
-  readonly #omitted = new Map<string, number>();
-  #cancelTimer: (() => void) | null = null;
+  readonly #quotas: LineQuotas;
 
   constructor(timers: Pick<Timers, "after">, write: (line: string) => void) {
-    this.#timers = timers;
+    this.#quotas = new LineQuotas(windowMs, timers, (subject, count) => write(`omitted ${subject} count=${count}`));
     this.#write = write;
   }
 
   add({ kind, who, text, line }: AuditLine): void {
-    this.#cancelTimer ??= this.#timers.after(windowMs, () => this.endWindow(), "background");
     const quota = quotas[kind];
     const limits = [
       [`${kind} repeats${who} ${text}`, quota.repeats],
@@ -55,25 +49,10 @@ export class AuditLimits {
       [`${kind} user${who}`, quota.user],
       [kind, quota.total],
     ] as const;
-    if (limits.every(([key, max]) => (this.#used.get(key) ?? 0) < max)) {
-      for (const [key] of limits) increment(this.#used, key);
-      this.#write(line);
-      return;
-    }
-    const own = subjects[kind] + who;
-    increment(this.#omitted, this.#omitted.has(own) || this.#omitted.size < omissionsMax ? own : subjects[kind]);
+    if (this.#quotas.take(limits, subjects[kind], who)) this.#write(line);
   }
 
-  /** Logs how many lines were omitted, and renews the quotas. */
   endWindow(): void {
-    this.#cancelTimer?.();
-    this.#cancelTimer = null;
-    for (const [subject, count] of this.#omitted) this.#write(`omitted ${subject} count=${count}`);
-    this.#omitted.clear();
-    this.#used.clear();
+    this.#quotas.endWindow();
   }
-}
-
-function increment(counts: Map<string, number>, key: string): void {
-  counts.set(key, (counts.get(key) ?? 0) + 1);
 }
