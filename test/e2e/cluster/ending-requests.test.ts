@@ -75,11 +75,11 @@ describe.for(["leader", "follower"])("a request to the %s", (role) => {
     const queue = (...statements: readonly string[]) => execute(node(), statements, `?queue${database}`);
     const append = (digit: number) => queue(`UPDATE ${role} SET digits = digits * 10 + ${digit}`);
     const runaway = (alias: string) =>
-      `INSERT INTO t AS ${alias} ${endlessRead} AND i <> '${"secret".repeat(repeats)}'`;
+      `INSERT INTO t AS ${alias}("x") ${endlessRead} AND i <> '${"secret".repeat(repeats)}'`;
     const running = (alias: string) =>
       eventually(async () => {
         const row = await listed("writing");
-        expect(row.sql).toContain(alias);
+        expect(row.sql).toContain(`${alias}("x")`);
         return row;
       }, 15_000);
     await execute(node(), [`CREATE TABLE ${role} AS SELECT 0 AS digits`], `?${database}`);
