@@ -6,6 +6,7 @@ const lines: string[] = [];
 const node = await open({ memory: true, clusterKey: keyFile, log: (line) => lines.push(line) });
 afterAll(() => node.close());
 await node.databases.create("acme");
+await node.databases.create("other");
 const perms = ["query", "execute"];
 const { secret: bot = "" } = await node.tokens.create("bot", { perms });
 
@@ -84,6 +85,13 @@ test("a drop among many changes has its own line", async () => {
     'schema change user=bot outcome=ok more=10 sql="CREATE VIEW v49 AS SELECT ?"',
     'schema change user=bot outcome=ok sql="DROP TABLE kept"',
   ]);
+});
+
+test("a change to an attached database is logged under that database", async () => {
+  const changes = ["CREATE TABLE o.x(a, b)", "ALTER TABLE 'x' DROP b", "CREATE TABLE y(a)", "DROP TABLE o.'x'"];
+  await post("/db/execute?db=acme", ["ATTACH 'other' AS o", ...changes, "DROP TABLE y"]);
+  expect(audited().map((line) => /db=(\w+)/.exec(line)?.[1])).toEqual(["other", "other", "acme", "other", "acme"]);
+  expect(audited().join()).not.toContain("?");
 });
 
 test("each write of a batch has its own user", async () => {

@@ -24,11 +24,12 @@ export class SchemaJournal {
   /** A savepoint that is not listed precedes all changes. */
   readonly #savepoints: { readonly name: string; readonly length: number }[] = [];
 
-  add({ connection, batchIndex }: RunContext, sql: Uint8Array, beganMs: number): void {
+  add({ connection, batchIndex }: RunContext, { writtenAlias }: SqlStatement, sql: Uint8Array, beganMs: number): void {
+    const attached = writtenAlias === null ? undefined : connection.attached.get(writtenAlias);
     addSchemaStatement(this.statements, {
       sql: summarize(sql, { resultTables: () => [], hasColumn: (table, name) => connection.hasColumn(table, name) }),
       kind: destroysData(sql) ? "drop" : "change",
-      db: connection.tenant?.name ?? null,
+      db: attached ?? connection.tenant?.name ?? null,
       part: batchIndex,
       beganMs,
       more: 0,

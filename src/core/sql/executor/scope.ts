@@ -194,7 +194,7 @@ export class Scope {
     this.#definition = null;
     if (hasSucceeded && before !== null && before.generation !== this.connection.schema.generation) {
       this.#journal ??= new SchemaJournal();
-      this.#journal.add(this.context, sql, before.beganMs);
+      this.#journal.add(this.context, statement, sql, before.beganMs);
     }
     if (this.#journal === null) return;
     if (hasSucceeded && statement.kind === "transaction") this.#journal.follow(sql);

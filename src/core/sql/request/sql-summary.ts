@@ -10,6 +10,8 @@ export const summaryReadBytesMax = 64 * 1024;
 const tokensMax = 4096;
 /** Number of tables in which a name is looked up. */
 const tablesMax = 16;
+/** The number of tokens in `CREATE TABLE IF NOT EXISTS main.` */
+const tableNameAtMax = 7;
 
 /** What the connection that has prepared a statement knows about it. */
 export interface KnownSchema {
@@ -70,6 +72,12 @@ function ordinalsIn(words: readonly string[]): ReadonlySet<number> {
   return ordinals;
 }
 
+/** Returns whether the word at `at` names the table of a CREATE, ALTER or DROP TABLE, for which SQLite also accepts a string. */
+function namesDefinedTable(words: readonly string[], at: number): boolean {
+  if (words[1] !== "table" || at > tableNameAtMax) return false;
+  return /^(?:create|alter|drop) table(?: if(?: not)? exists)?(?: \S* \.)?$/.test(words.slice(0, at).join(" "));
+}
+
 function redact(tokens: readonly Token[], schema?: KnownSchema): Piece[] {
   const words = tokens.map(wordOf);
   const ordinals = ordinalsIn(words);
@@ -90,8 +98,7 @@ function redact(tokens: readonly Token[], schema?: KnownSchema): Piece[] {
         isName ??= nameTest(tokens, words, schema);
         return isClosed(token) && isName(nameOf(token));
       case "string":
-        // SQLite accepts a string as the name of a table.
-        return words[0] === "drop" && at <= 4 && ["table", "exists"].includes(words[at - 1] ?? "") && isClosed(token);
+        return namesDefinedTable(words, at) && isClosed(token);
       case "comment":
         return false;
     }

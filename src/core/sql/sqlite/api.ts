@@ -49,6 +49,8 @@ export interface SqlStatement {
   readonly countsChanges: boolean;
   /** True if it calls `changes()`, possibly in a trigger or a view. */
   readonly callsChanges: boolean;
+  /** The alias of the first database that it writes to. Null if no database was attached when it was compiled. */
+  readonly writtenAlias: string | null;
   readonly parameterCount: number;
   /** Returns the name of parameter `index` (1-based) with its prefix character, or null for a plain `?`. */
   parameterName(index: number): string | null;

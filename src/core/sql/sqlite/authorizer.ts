@@ -27,6 +27,7 @@ interface Owner {
   readonly schemaFilter: SchemaFilter;
   readonly analyses: Analyses;
   readonly observed: ObservedWrites | null;
+  readonly attached: ReadonlyMap<string, string>;
   shouldInterrupt(): boolean;
 }
 
@@ -110,6 +111,8 @@ export class Authorizer {
     const facts = this.#facts;
     if (facts !== null)
       facts.searchesRows ||= action === Action.select || action === Action.update || action === Action.delete;
+    if (facts !== null && isChange(action) && this.#owner.attached.size > 0)
+      facts.writtenAlias ??= heap.stringOrNull(database);
     this.#owner.schemaFilter.note(facts, action, first, database);
     if (this.#owner.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
     const ownTable = ownTableRefusal(heap, this, action, first);

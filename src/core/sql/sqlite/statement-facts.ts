@@ -22,6 +22,8 @@ export class StatementFacts {
   rebuildsTable = false;
   /** True if it writes to a session's `temp` database, which the writer would refuse. */
   writesTemporary = false;
+  /** See `SqlStatement.writtenAlias`. */
+  writtenAlias: string | null = null;
   /** A query to run in place of a PRAGMA that the authorizer has turned into a no-op. */
   answer: string | null = null;
   /** The databases whose schema tables it reads; null for none. */

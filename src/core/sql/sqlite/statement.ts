@@ -134,6 +134,10 @@ export class Statement implements SqlStatement {
     return this.info.facts.callsChanges;
   }
 
+  get writtenAlias(): string | null {
+    return this.info.facts.writtenAlias;
+  }
+
   get parameterCount(): number {
     return this.#hasLiterals ? 0 : this.#parameterCount;
   }

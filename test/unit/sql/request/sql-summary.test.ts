@@ -24,6 +24,9 @@ test.each([
   ["INSERT INTO t VALUES (1, f(2)), (NULL, f('')) RETURNING a", "INSERT INTO t VALUES (?, f(?)) RETURNING a"],
   ["SELECT true, a IS NOT TRUE ORDER BY 2, 7 + a LIMIT 5, 6", "SELECT ?, a IS NOT TRUE ORDER BY 2, ? + a LIMIT ?, ?"],
   ["SELECT [a\nb]", "SELECT [a b]"],
+  ["DROP TABLE IF EXISTS 'main'.'t'", "DROP TABLE IF EXISTS 'main'.'t'"],
+  ["ALTER TABLE 't' ADD a DEFAULT 'secret'", "ALTER TABLE 't' ADD a DEFAULT ?"],
+  ["CREATE TABLE 't' AS SELECT 'secret'", "CREATE TABLE 't' AS SELECT ?"],
   ["", ""],
 ])("the SQL summary of %j hides literals and comments", (sql, summary) => {
   expect(summaryOf(sql)).toBe(summary);
