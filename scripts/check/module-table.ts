@@ -234,7 +234,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["sql/results", "base"],
     types: ["ports", "sql/request", "storage/log", "storage/rows", "storage/work", "storage/writer", "sql/statistics"],
   },
-  "requests/audit": { modules: ["base"], types: ["ports", "auth", "service", "sql/statistics"] },
+  "requests/audit": { modules: ["base", "ports"], types: ["auth", "service", "sql/statistics"] },
   "requests/local": {
     modules: [
       "requests/audit",
