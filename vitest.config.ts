@@ -45,7 +45,7 @@ const inProcess = {
   ...common,
   env: { ...env, ...compileCache },
   globalSetup: ["scripts/build/console-bundle.ts", "test/support/thread-program.ts"],
-  setupFiles: "test/support/property-seed.ts",
+  setupFiles: ["test/support/file-cost.ts", "test/support/property-seed.ts"],
   maxWorkers: "100%",
 };
 
@@ -53,7 +53,7 @@ const inProcess = {
 const slow = {
   ...common,
   globalSetup: "test/support/node-program.ts",
-  setupFiles: ["test/support/failure-logs.ts", "test/support/own-environment.ts"],
+  setupFiles: ["test/support/file-cost.ts", "test/support/failure-logs.ts", "test/support/own-environment.ts"],
 };
 
 /** These tests often wait for their processes, so more files than cores run at a time. */

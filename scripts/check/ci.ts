@@ -45,7 +45,7 @@ delete process.env.QUOLITE_SEED;
 const forbidsSkips = values["forbid-skips"];
 const runner = ["node", ...vitest, `--shard=${values.shard}`];
 const local = summarized("npm test", "npm", "test", "--silent", "--", ...(forbidsSkips ? ["--forbid-skips"] : []));
-const heavy = tests("heavy tests", [...runner, "--project=heavy"], { forbidsSkips });
+const heavy = tests("heavy tests", ["env", "VITEST_MAX_WORKERS=1", ...runner, "--project=heavy"], { forbidsSkips });
 const endToEnd = tests("end-to-end tests", [...runner, "--project=slow"], {
   forbidsSkips,
 });
@@ -63,7 +63,7 @@ const isBuilt = values.only === undefined && isFresh(join(root, "dist/npm/start.
 const phases: Phases = [
   [[local]],
   [builds.filter(({ name }) => name !== "build" || !isBuilt), buildChecks],
-  // The heavy tests only compute, so they use the time in which the others wait.
+  // The heavy tests only compute, so a single worker for them fills the time in which the others wait.
   [[afterInstall], [heavy]],
   [
     [script("nemesis", "stress/nemesis", "--runtime", "mixed", "--minutes", "0.5", "--seed", "1")],

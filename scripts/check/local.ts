@@ -1,5 +1,5 @@
 /**
- * The checks that need nothing but the installed packages, and take under three minutes. `npm test`
+ * The checks that need nothing but the installed packages. `npm test`
  * The last line of the output is `N passed, N failed, N skipped`.
  *
  *   --only a,b,…     these steps

@@ -1,6 +1,6 @@
 /** The steps that all tiers of checks are made of, and the summary of their results. */
 import { spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, relative } from "node:path";
 import { stripVTControlCharacters } from "node:util";
@@ -36,8 +36,16 @@ export function skip(reason: string): never {
 }
 
 /** Runs a program from the repository's root. Returns its exit code, if it has one, and the end of its output. */
-function run(output: Output, [program = "", ...args]: readonly string[]): Promise<[number | null, string]> {
-  const env = { ...process.env, PATH: `${join(root, "node_modules/.bin")}${delimiter}${process.env.PATH ?? ""}` };
+function run(
+  output: Output,
+  [program = "", ...args]: readonly string[],
+  variables: NodeJS.ProcessEnv = {},
+): Promise<[number | null, string]> {
+  const env = {
+    ...process.env,
+    ...variables,
+    PATH: `${join(root, "node_modules/.bin")}${delimiter}${process.env.PATH ?? ""}`,
+  };
   return new Promise((resolve) => {
     const child = spawn(program, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"] });
     const chunks: Buffer[] = [];
@@ -102,7 +110,9 @@ export const tests = (name: string, words: readonly string[], options: TestOptio
     const dir = mkdtempSync(join(tmpdir(), "quolite-check-"));
     const file = join(dir, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
-    const [code, end] = await run(output, [...words, ...reporters]);
+    const costsFile = join(dir, "costs.tsv");
+    const [code, end] = await run(output, [...words, ...reporters], { QUOLITE_COSTS_FILE: costsFile });
+    if (existsSync(costsFile)) reportCosts(name, costsFile);
     const report = existsSync(file) ? readReport(readFileSync(file, "utf8"), options) : null;
     rmSync(dir, { recursive: true });
     if (report === null) return withFailure(`vitest has written no report\n${end}`);
@@ -118,8 +128,6 @@ const Report = z.object({
     z.object({
       name: z.string(),
       status: z.string(),
-      startTime: z.number().default(0),
-      endTime: z.number().default(0),
       message: z.string().optional(),
       assertionResults: z.array(
         z.object({
@@ -132,18 +140,21 @@ const Report = z.object({
   ),
 });
 
-function printSlowest({ testResults }: z.infer<typeof Report>): void {
-  const times = testResults.map(({ name, startTime, endTime }) => [endTime - startTime, relative(root, name)] as const);
-  console.log("The slowest files:");
-  for (const [ms, file] of times.sort(([one], [other]) => other - one).slice(0, 20))
-    console.log(`${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`);
+/** Sorts the lines that `test/support/file-cost.ts` has written, keeps them in `reports/costs`, and prints the first ones. */
+function reportCosts(step: string, costsFile: string): void {
+  const lines = readFileSync(costsFile, "utf8").trim().split("\n");
+  lines.sort((one, other) => Number.parseFloat(other) - Number.parseFloat(one));
+  lines.unshift("CPU s\twall s\tnodes\tfile");
+  const dir = join(root, "reports/costs");
+  mkdirSync(dir, { recursive: true });
+  writeFileSync(join(dir, `${step.replaceAll(/\W+/g, "-")}.tsv`), `${lines.join("\n")}\n`);
+  console.log(lines.slice(0, 21).join("\n"));
 }
 
 const forbiddenSkip = "expected the test to run, but it was skipped; install what it needs in .ci/run";
 
 function readReport(json: string, { forbidsSkips = false }: TestOptions): Result {
   const report = Report.parse(JSON.parse(json));
-  printSlowest(report);
   const result: Result = { ...nothing, failures: [] };
   for (const { name, status, message = "", assertionResults } of report.testResults) {
     const file = relative(root, name);

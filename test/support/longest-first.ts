@@ -7,6 +7,7 @@ const longest = [
   "/test/e2e/runtimes/",
   "/test/e2e/upgrade/",
   "/test/e2e/clients/",
+  "/test/e2e/cluster/leases.",
   "/test/e2e/browser/",
   "/test/e2e/cluster/",
   "",

@@ -127,6 +127,7 @@ export interface Usage {
 export class ServerProcess {
   /** The last ones that this program has started. */
   static readonly latest: ServerProcess[] = [];
+  static startedCount = 0;
   readonly port: number;
   /** Resolves to the exit code when the process has ended, or to null if a signal ended it. */
   readonly ended: Promise<number | null>;
@@ -144,6 +145,7 @@ export class ServerProcess {
     this.port = port;
     this.#line = command.join(" ");
     this.#child = child;
+    ServerProcess.startedCount++;
     ServerProcess.latest.push(this);
     if (ServerProcess.latest.length > 8) ServerProcess.latest.shift();
     leash(child);

@@ -13,6 +13,9 @@ type Runtime = (typeof allRuntimes)[number];
 /** Returns the runtimes for a test: all in the full tier, and otherwise `inCi`. */
 export const runtimesFor = (inCi: Runtime): readonly Runtime[] => (isFullTier ? allRuntimes : [inCi]);
 
+/** For a test that is about no particular runtime. CI takes the executable, which starts in half the time. */
+export const anyRuntime: Runtime = isFullTier ? "node" : "bun";
+
 /** Returns the distance between the cases that a search tries: the full tier tries every one. */
 export const strideFor = (inCi: number): number => (isFullTier ? 1 : inCi);
 

@@ -13,6 +13,7 @@ import { freePort } from "../../support/free-port.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
 import { clusterKeyFlags } from "../../support/secured-cluster.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
+import { firstInCi } from "../../support/variants.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser } from "./tab.ts";
 
@@ -33,10 +34,12 @@ describe.skipIf(!hasChromium)("the console", () => {
     return tab;
   };
 
-  test.each([
-    ["can list the members", ["all"]],
-    ["can't list the members", ["ui", "query", "execute", "join", "ready"]],
-  ])("the console offers the node's local data during a loss of quorum to a user who %s", async (_, perms) => {
+  test.each(
+    firstInCi([
+      ["can list the members", ["all"]],
+      ["can't list the members", ["ui", "query", "execute", "join", "ready"]],
+    ]),
+  )("the console offers the node's local data during a loss of quorum to a user who %s", async (_, perms) => {
     const file = join(workspace(), "users");
     writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
     const cluster = await startCluster(["bun", "bun"], ["-auth", file]);

@@ -5,6 +5,7 @@ import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
 import type { ClusterProcess } from "../../support/cluster-process.ts";
 import { isFullTier } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser, type Tab } from "./tab.ts";
 
@@ -195,24 +196,27 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([["once"]]);
   });
 
-  test("the console saves edits exactly once if a single node restarts before it acknowledges the commit", async () => {
-    const cluster = await startCluster(["bun"]);
-    const node = cluster.node(1);
-    const tab = await edit(cluster, node.url);
-    await tab.page.route(
-      "**/db/transaction/commit?*",
-      async (route) => {
-        await route.fetch();
-        await node.kill();
-        await node.start();
-        await route.abort("connectionreset");
-      },
-      { times: 1 },
-    );
-    await tab.press("Control+s");
-    await tab.shows(".notice, .fault", "Saved 2 rows");
-    expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
-  });
+  variant(
+    "the console saves edits exactly once if a single node restarts before it acknowledges the commit",
+    async () => {
+      const cluster = await startCluster(["bun"]);
+      const node = cluster.node(1);
+      const tab = await edit(cluster, node.url);
+      await tab.page.route(
+        "**/db/transaction/commit?*",
+        async (route) => {
+          await route.fetch();
+          await node.kill();
+          await node.start();
+          await route.abort("connectionreset");
+        },
+        { times: 1 },
+      );
+      await tab.press("Control+s");
+      await tab.shows(".notice, .fault", "Saved 2 rows");
+      expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
+    },
+  );
 
   test("the console fails over from a hung node, and saves edits through another node", async () => {
     const cluster = await startCluster(["bun", "bun", "bun"]);

@@ -5,6 +5,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { open } from "../../support/packaged-library.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const newKey = () => [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000] as const;
@@ -228,7 +229,7 @@ const unknown = { code: "OUTCOME_UNKNOWN", key: expect.any(String) };
 
 describe("duplicate delivery of a client's write", () => {
   test("a write is applied once if its duplicate reaches a leader that has just installed a snapshot", async () => {
-    const cluster = await startCluster(["node"], ["-raft-snap", "1"]);
+    const cluster = await startCluster([anyRuntime], ["-raft-snap", "1"]);
     const first = cluster.node(1);
     const { db, proxy } = await interrupted(first);
     await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
@@ -275,7 +276,7 @@ describe("duplicate delivery of a client's write", () => {
   });
 
   test("a write with an unknown outcome isn't reapplied if its error's key is resent as a plain Idempotency-Key header", async () => {
-    const node = (await startCluster(["node"])).node(1);
+    const node = (await startCluster([anyRuntime])).node(1);
     const { db, proxy } = await interrupted(node);
     await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
     Object.assign(proxy, { isLost: true, between: async () => undefined });
@@ -289,7 +290,7 @@ describe("duplicate delivery of a client's write", () => {
   });
 
   test("a retry with the failed call's idempotency key gets the write's response if a load came just before the write", async () => {
-    const node = (await startCluster(["node"])).node(1);
+    const node = (await startCluster([anyRuntime])).node(1);
     const { db, proxy } = await interrupted(node);
     await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
     await ask(node, "/db/load", { method: "POST", body: await backupOf(node) });
@@ -302,7 +303,7 @@ describe("duplicate delivery of a client's write", () => {
   test.each(["", "&fmt=sql"])(
     "a retry with the failed call's idempotency key gets OUTCOME_UNKNOWN after a load (%s) moved or undid the write",
     async (format) => {
-      const node = (await startCluster(["node"])).node(1);
+      const node = (await startCluster([anyRuntime])).node(1);
       const { db, proxy } = await interrupted(node);
       for (const name of ["old", "idle"]) await createCounter(node, name);
       await ask(node, "/databases/new", { method: "POST" });

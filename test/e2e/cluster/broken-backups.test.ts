@@ -3,6 +3,7 @@ import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts"
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { execute } from "../../support/http-calls.ts";
 import { postOf } from "../../support/node-fixture.ts";
+import { variant } from "../../support/variants.ts";
 
 /** Starts two nodes with a named database of 80 MB, which exceeds all buffers between the leader and a client. */
 async function filledCluster(
@@ -62,7 +63,7 @@ test("the audit log records outcome=ok only for a backup that was downloaded com
   await expectOutcomes(follower, "started", "ok", "started", "error", "started", "error");
 });
 
-test("a forwarded backup is aborted on both nodes when an endless query starves it for 60 s", async () => {
+variant("a forwarded backup is aborted on both nodes when an endless query starves it for 60 s", async () => {
   // Such a small node has only one reader thread.
   const [leader, follower] = await filledCluster(["-memory-max=134217728", "-readers=1"]);
   const body = await beginBackup(follower);

@@ -8,6 +8,7 @@ import type { ClusterProcess, MemberProcess } from "../../support/cluster-proces
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { ChangeFollower } from "./change-follower.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
@@ -60,13 +61,13 @@ test("a change stream and a webhook miss no change when nodes die or the webhook
 
 test("a newly configured webhook receives every change that is written after the node is ready", async () => {
   const receiver = await WebhookReceiver.start();
-  const cluster = await startCluster(["node"], ["-cdc-config", receiver.url]);
+  const cluster = await startCluster([anyRuntime], ["-cdc-config", receiver.url]);
   await write(await cluster.leader(), "CREATE TABLE foo(id INTEGER PRIMARY KEY)", "INSERT INTO foo VALUES(1)");
   await eventually(() => expect(receiver.inserted).toEqual([1]));
 });
 
 test("a node with an invalid -cdc-config exits with the reason", async () => {
-  const { nodes } = await idleCluster(["node"]);
+  const { nodes } = await idleCluster([anyRuntime]);
   for (const node of nodes) {
     const { code, output: printed } = await refusedStart(node, ["-cdc-config", "cdc.json"]);
     expect(code).toBe(1);
@@ -102,7 +103,7 @@ async function expectFresh(node: MemberProcess, shown: () => Promise<string | un
 
 /** Starts one node with the table of the manual's cache. */
 async function startShop(): Promise<MemberProcess> {
-  const node = await (await startCluster(["node"])).leader();
+  const node = await (await startCluster([anyRuntime])).leader();
   await write(
     node,
     "CREATE TABLE items(id INTEGER PRIMARY KEY, price REAL)",

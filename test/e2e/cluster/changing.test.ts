@@ -19,6 +19,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -214,7 +215,7 @@ describe("shrinking a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("a removed node that restarts with -join rejoins, even if the other members start later", async () => {
+  variant("a removed node that restarts with -join rejoins, even if the other members start later", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     const [removed, other] = await cluster.followers();
@@ -294,7 +295,7 @@ describe("shrinking a cluster", () => {
     expect(await numberOf(last, count)).toBe(2);
   });
 
-  test("a node that left the cluster on shutdown is ready only after it has rejoined and caught up", async () => {
+  variant("a node that left the cluster on shutdown is ready only after it has rejoined and caught up", async () => {
     const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-cluster-remove-shutdown"]);
     const leader = await cluster.leader();
     const follower = await cluster.follower();

@@ -14,6 +14,7 @@ import { packageDir } from "../../support/installed-package.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { commandFor } from "../../support/server-process.ts";
+import { variant } from "../../support/variants.ts";
 
 const shared = sharedCluster(["bun"]);
 const schema = "DROP TABLE IF EXISTS foo; CREATE TABLE foo(n); INSERT INTO foo VALUES(0)";
@@ -159,7 +160,7 @@ test("a client that is given a custom fetch function uses HTTP instead of openin
 describe("a node of 0.1.0", () => {
   const oldRelease = releaseCheckout("0.1.0");
 
-  test("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
+  variant("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
     const node = (await idleCluster(["node"])).node(1);
     node.checkout = await oldRelease(context);
     await node.start();

@@ -18,6 +18,7 @@ import { MemberProcess } from "../../support/cluster-process.ts";
 import { delayingSyncs, hangSyncs } from "../../support/hung-disk.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
+import { variant } from "../../support/variants.ts";
 
 /** A busy machine causes no elections with these, and they don't prolong a leader's wait for its disk. */
 const steady = raftTimeouts("5s");
@@ -75,14 +76,14 @@ test("a leader whose disk hangs is replaced, reports the stall in /readyz, and c
   expect(await readiness(leader)).toBe("200 [+]db ok");
 });
 
-test("a leader is replaced if its disk hangs before a large write could be replicated", async ({ skip }) => {
+variant("a leader is replaced if its disk hangs before a large write could be replicated", async ({ skip }) => {
   const { cluster, leader, follower } = await clusterWithTable();
   await hang(leader, skip);
   await write(follower, "INSERT INTO foo VALUES(randomblob(9000000))");
   expect(await cluster.leader()).not.toBe(leader);
 });
 
-test("a leadership transfer does not wait for the leader's hung disk", async ({ skip }) => {
+variant("a leadership transfer does not wait for the leader's hung disk", async ({ skip }) => {
   const { cluster, leader, follower } = await clusterWithTable();
   await hang(leader, skip);
   const writing = write(follower, insert);

@@ -15,6 +15,7 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)";
 /** Parameters of requests that wait for the next leader, also on a busy machine. */
@@ -94,7 +95,7 @@ test("writes through followers succeed exactly once while the leader is killed r
   }
 });
 
-test("a leader that is paused and resumed executes no forwarded write twice", async () => {
+variant("a leader that is paused and resumed executes no forwarded write twice", async () => {
   const cluster = await startCluster();
   await write(await cluster.leader(), table);
   for (const [parameters, stillMs] of [
@@ -214,15 +215,18 @@ test("dropped connections between nodes neither lose nor duplicate a forwarded w
   expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(writers.done);
 });
 
-test("a write guarded by the application's own unique key can be resent to any node after the leader dies", async () => {
-  const cluster = await startCluster(threeNodes, longRaftTimeouts);
-  const leader = await cluster.leader();
-  await write(leader, "CREATE TABLE done(key TEXT PRIMARY KEY)", "CREATE TABLE stock(id INTEGER PRIMARY KEY, left)");
-  await write(leader, "INSERT INTO stock VALUES(3, 10)");
-  const order = [["INSERT INTO done(key) VALUES(?)", "order-17"], "UPDATE stock SET left = left - 1 WHERE id = 3"];
-  const send = (node: MemberProcess) => execute(node, order, "?transaction");
-  expect((await send(leader)).text).not.toContain("error");
-  await leader.kill();
-  for (const node of cluster.up) expect((await send(node)).text).toContain("UNIQUE constraint failed: done.key");
-  expect(await numberOf(await cluster.leader(), "SELECT left FROM stock", "?level=strong")).toBe(9);
-});
+variant(
+  "a write guarded by the application's own unique key can be resent to any node after the leader dies",
+  async () => {
+    const cluster = await startCluster(threeNodes, longRaftTimeouts);
+    const leader = await cluster.leader();
+    await write(leader, "CREATE TABLE done(key TEXT PRIMARY KEY)", "CREATE TABLE stock(id INTEGER PRIMARY KEY, left)");
+    await write(leader, "INSERT INTO stock VALUES(3, 10)");
+    const order = [["INSERT INTO done(key) VALUES(?)", "order-17"], "UPDATE stock SET left = left - 1 WHERE id = 3"];
+    const send = (node: MemberProcess) => execute(node, order, "?transaction");
+    expect((await send(leader)).text).not.toContain("error");
+    await leader.kill();
+    for (const node of cluster.up) expect((await send(node)).text).toContain("UNIQUE constraint failed: done.key");
+    expect(await numberOf(await cluster.leader(), "SELECT left FROM stock", "?level=strong")).toBe(9);
+  },
+);

@@ -18,6 +18,8 @@ import {
 import { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -126,11 +128,13 @@ describe("growing a cluster", () => {
     });
   });
 
-  test.each([
-    ["bootstrapped the cluster alone", []],
-    ["bootstrapped with -bootstrap-expect 1", ["-bootstrap-expect", "1"]],
-    ["is the last node of a larger cluster", ["shrunk"]],
-  ])("the only member of a cluster can change its address and accept joins if it %s", async (_, [flag, ...values]) => {
+  test.each(
+    firstInCi([
+      ["bootstrapped the cluster alone", []],
+      ["bootstrapped with -bootstrap-expect 1", ["-bootstrap-expect", "1"]],
+      ["is the last node of a larger cluster", ["shrunk"]],
+    ]),
+  )("the only member of a cluster can change its address and accept joins if it %s", async (_, [flag, ...values]) => {
     const cluster = await idleCluster(["node", "bun"]);
     const [first, second] = [cluster.node(1), cluster.node(2)];
     const founding = (): readonly string[] =>
@@ -150,7 +154,7 @@ describe("growing a cluster", () => {
     await write(second, "CREATE TABLE foo(id)");
   });
 
-  test("a read replica that was down finds the only voter at its new address", async () => {
+  variant("a read replica that was down finds the only voter at its new address", async () => {
     const cluster = await idleCluster(["node", "bun"]);
     const [voter, replica] = [cluster.node(1), cluster.node(2)];
     await voter.start();
@@ -186,40 +190,46 @@ describe("growing a cluster", () => {
     await move(...cluster.nodes);
   });
 
-  test("a two-node cluster recovers if the second node moves before it learns the first node's new address", async () => {
-    const cluster = await startCluster(["node", "node"]);
-    await write(await cluster.leader(), table);
-    await Promise.all(cluster.nodes.map((node) => node.stop()));
-    const move = async (node: MemberProcess, other: MemberProcess): Promise<void> => {
-      node.ports = { http: await freePort(), raft: await freePort() };
-      const server = await node.launch(["-join", other.raftAddress, "-join-attempts", "1"]);
-      await server.ready("/readyz?noleader");
-    };
-    await move(cluster.node(1), cluster.node(2));
-    await move(cluster.node(2), cluster.node(1));
-    const addresses = cluster.nodes.map(({ raftAddress }) => raftAddress);
-    for (const node of cluster.nodes)
-      await eventually(async () => expect((await node.view())?.members.map(({ addr }) => addr)).toEqual(addresses));
-    await write(await cluster.leader(), insert);
-    await expectSame(cluster, ["n1", "n2"]);
-  });
+  variant(
+    "a two-node cluster recovers if the second node moves before it learns the first node's new address",
+    async () => {
+      const cluster = await startCluster([anyRuntime, anyRuntime]);
+      await write(await cluster.leader(), table);
+      await Promise.all(cluster.nodes.map((node) => node.stop()));
+      const move = async (node: MemberProcess, other: MemberProcess): Promise<void> => {
+        node.ports = { http: await freePort(), raft: await freePort() };
+        const server = await node.launch(["-join", other.raftAddress, "-join-attempts", "1"]);
+        await server.ready("/readyz?noleader");
+      };
+      await move(cluster.node(1), cluster.node(2));
+      await move(cluster.node(2), cluster.node(1));
+      const addresses = cluster.nodes.map(({ raftAddress }) => raftAddress);
+      for (const node of cluster.nodes)
+        await eventually(async () => expect((await node.view())?.members.map(({ addr }) => addr)).toEqual(addresses));
+      await write(await cluster.leader(), insert);
+      await expectSame(cluster, ["n1", "n2"]);
+    },
+  );
 
-  test("a node of a two-node cluster can return to its old address after advertising an unreachable one", async () => {
-    const cluster = await startCluster(["node", "node"]);
-    const [first, second] = [cluster.node(1), cluster.node(2)];
-    await second.stop();
-    await eventually(async () => expect((await ask(first, "/readyz")).text).toContain("leader does not exist"));
-    const { ports } = second;
-    const wrong = `localhost:${await freePort()}`;
-    second.ports = { ...ports, raft: await freePort() };
-    await second.launch(["-join", first.raftAddress, "-raft-adv-addr", wrong]);
-    await eventually(async () => expect(first.server.output).toContain(`can't reach node n2 at ${wrong}`));
-    await second.kill();
-    second.ports = ports;
-    await second.start(["-join", first.raftAddress]);
-    await write(await cluster.leader(), table);
-    await expectSame(cluster, ["n1", "n2"]);
-  });
+  variant(
+    "a node of a two-node cluster can return to its old address after advertising an unreachable one",
+    async () => {
+      const cluster = await startCluster([anyRuntime, anyRuntime]);
+      const [first, second] = [cluster.node(1), cluster.node(2)];
+      await second.stop();
+      await eventually(async () => expect((await ask(first, "/readyz")).text).toContain("leader does not exist"));
+      const { ports } = second;
+      const wrong = `localhost:${await freePort()}`;
+      second.ports = { ...ports, raft: await freePort() };
+      await second.launch(["-join", first.raftAddress, "-raft-adv-addr", wrong]);
+      await eventually(async () => expect(first.server.output).toContain(`can't reach node n2 at ${wrong}`));
+      await second.kill();
+      second.ports = ports;
+      await second.start(["-join", first.raftAddress]);
+      await write(await cluster.leader(), table);
+      await expectSame(cluster, ["n1", "n2"]);
+    },
+  );
 
   test("a node that joins with a new ID replaces the member that had its address", async () => {
     const { cluster } = shared;
@@ -368,7 +378,7 @@ describe("rejected joins", () => {
 });
 
 test("a joining node reports a leader only once it is ready", async () => {
-  const cluster = await idleCluster(["node", "node"]);
+  const cluster = await idleCluster([anyRuntime, anyRuntime]);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   await first.start();
   // The new node knows the leader while it catches up, and is a member only afterwards.
@@ -380,7 +390,7 @@ test("a joining node reports a leader only once it is ready", async () => {
 });
 
 test("a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected", async () => {
-  const cluster = await startCluster(["node", "node"], longRaftTimeouts);
+  const cluster = await startCluster([anyRuntime, anyRuntime], longRaftTimeouts);
   const [other, leaver] = [cluster.node(1), cluster.node(2)];
   await handOver(cluster, leaver);
   await write(leaver, table, insert);

@@ -14,6 +14,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 import { fileWithNull } from "../node/application-files.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
@@ -262,7 +263,7 @@ describe("forwarding across a leader change", () => {
   });
 });
 
-test("a follower forwards a load that takes longer than the usual timeout of 30 s", async () => {
+variant("a follower forwards a load that takes longer than the usual timeout of 30 s", async () => {
   const cluster = await startCluster(["bun", "bun"], longRaftTimeouts);
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   await write(leader, "CREATE TABLE t AS SELECT randomblob(100000)");

@@ -9,6 +9,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
+import { variant } from "../../support/variants.ts";
 import { application } from "../clients/application.ts";
 
 const page = ["coordination.md", "reference/coordination.md"]
@@ -180,7 +181,7 @@ test("locks stay exclusive and fencing tokens never decrease while holders and l
   expect(holders.map(({ exitCode }) => exitCode)).toEqual([null, null, null, null]);
 });
 
-test("a leader that resumes after a long pause expires no lease, and renewals add no log entries", async () => {
+variant("a leader that resumes after a long pause expires no lease, and renewals add no log entries", async () => {
   const cluster = await startCluster();
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const db = await open({ url: follower.url });

@@ -9,6 +9,7 @@ import { post, startNode } from "../../support/node-fixture.ts";
 import { pythonDriver } from "../../support/python-driver.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 const program = join(import.meta.dirname, "../clients/programs/libsql-rollback.py");
 
@@ -29,7 +30,7 @@ test("connections of the Python driver work again after a failover and a rollbac
 
 /** Starts a node on which a write of another client, `preempt`, times out the transaction that has the lock. */
 async function impatientNode() {
-  const { url } = await startNode("node", undefined, ["-tx-lock-max", "50ms"]);
+  const { url } = await startNode(anyRuntime, undefined, ["-tx-lock-max", "50ms"]);
   await post(url, "/db/execute", ["CREATE TABLE t(x)", "CREATE TABLE other(x)"]);
   const preempt = (): Promise<string> => post(url, "/db/execute", ["INSERT INTO other VALUES(1)"]);
   const streamAfter = async (sql: string): Promise<StreamClient> => {

@@ -6,6 +6,7 @@ import {
   execute,
   later,
   numberOf,
+  sharedCluster,
   startCluster,
   threeNodes,
   write,
@@ -14,6 +15,7 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE t(x)";
 const insert = "INSERT INTO t VALUES(1)";
@@ -45,37 +47,41 @@ async function expectNoTrace(node: MemberProcess): Promise<void> {
   expect(await numberOf(node, "SELECT count(*) FROM t WHERE x = 1")).toBe(0);
 }
 
-test("the loop in docs/sizing.md deletes old rows in batches", async () => {
-  const node = await (await startCluster(["bun"])).leader();
-  await write(
-    node,
-    "CREATE TABLE events(id INTEGER PRIMARY KEY, year)",
-    `INSERT INTO events WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 50000)
-      SELECT i, 2015 + i % 10 FROM c`,
-  );
-  const { blocks, port } = await commandsOf("docs/sizing.md");
-  const loop = blocks.find((block) => block.includes("DELETE FROM events")) ?? "";
-  const output = await new PageShell(workspace()).run(loop.replace(`localhost:${port(4001)}`, node.url));
-  expect(output.match(/rows_affected/g)).toHaveLength(3);
-  expect(await numberOf(node, "SELECT count(*) FROM events")).toBe(25_000);
-  expect(await numberOf(node, "SELECT min(year) FROM events")).toBe(2020);
-});
+describe("the commands of docs/sizing.md", () => {
+  const shared = sharedCluster(["bun"]);
 
-test("the query with a time limit in docs/sizing.md returns its result, or is aborted if it takes too long", async () => {
-  const node = await (await startCluster(["bun"])).leader();
-  const { under, port } = await commandsOf("docs/sizing.md");
-  const query = under("Time limits")
-    .join("")
-    .replace(`localhost:${port(4001)}`, node.url);
-  const shell = new PageShell(workspace());
-  await write(node, "CREATE VIEW orders AS SELECT 7");
-  expect(await shell.run(query)).toContain('"values":[[1]]');
-  await write(
-    node,
-    "DROP VIEW orders",
-    "CREATE VIEW orders AS WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) SELECT i FROM c",
-  );
-  expect(await shell.run(query)).toContain("query timeout");
+  test("the loop in docs/sizing.md deletes old rows in batches", async () => {
+    const node = await shared.cluster.leader();
+    await write(
+      node,
+      "CREATE TABLE events(id INTEGER PRIMARY KEY, year)",
+      `INSERT INTO events WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 50000)
+      SELECT i, 2015 + i % 10 FROM c`,
+    );
+    const { blocks, port } = await commandsOf("docs/sizing.md");
+    const loop = blocks.find((block) => block.includes("DELETE FROM events")) ?? "";
+    const output = await new PageShell(workspace()).run(loop.replace(`localhost:${port(4001)}`, node.url));
+    expect(output.match(/rows_affected/g)).toHaveLength(3);
+    expect(await numberOf(node, "SELECT count(*) FROM events")).toBe(25_000);
+    expect(await numberOf(node, "SELECT min(year) FROM events")).toBe(2020);
+  });
+
+  test("the query with a time limit in docs/sizing.md returns its result, or is aborted if it takes too long", async () => {
+    const node = await shared.cluster.leader();
+    const { under, port } = await commandsOf("docs/sizing.md");
+    const query = under("Time limits")
+      .join("")
+      .replace(`localhost:${port(4001)}`, node.url);
+    const shell = new PageShell(workspace());
+    await write(node, "CREATE VIEW orders AS SELECT 7");
+    expect(await shell.run(query)).toContain('"values":[[1]]');
+    await write(
+      node,
+      "DROP VIEW orders",
+      "CREATE VIEW orders AS WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) SELECT i FROM c",
+    );
+    expect(await shell.run(query)).toContain("query timeout");
+  });
 });
 
 describe("writes that wait behind a long statement fail without effect", () => {
@@ -98,10 +104,12 @@ describe("writes that wait behind a long statement fail without effect", () => {
     expect(await smallWrites(node, "/db/execute?db=shop")).toEqual([refused, refused, refused]);
   });
 
-  test.for([
-    ["-raft-apply-timeout", "1s", ""],
-    ["their own timeout", "1m", "?timeout=4s"],
-  ] as const)(
+  test.for(
+    firstInCi([
+      ["-raft-apply-timeout", "1s", ""],
+      ["their own timeout", "1m", "?timeout=4s"],
+    ] as const),
+  )(
     "forwarded writes queued behind a long statement fail without effect within %s",
     async ([, applyTimeout, parameters]) => {
       const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-apply-timeout", applyTimeout]);
@@ -129,7 +137,7 @@ describe("a COMMIT behind a long statement", () => {
     };
   }
 
-  test.for([1, 3])(
+  test.for(firstInCi([3, 1]))(
     "a queued COMMIT waits beyond -raft-apply-timeout in every transaction mode and database (%i nodes)",
     async (count) => {
       const flags = [...longRaftTimeouts, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
@@ -173,7 +181,7 @@ describe("a COMMIT behind a long statement", () => {
     await expectNoTrace(follower);
   });
 
-  test("a COMMIT queued behind a long statement fails with 409 if the leader loses its quorum", async () => {
+  variant("a COMMIT queued behind a long statement fails with 409 if the leader loses its quorum", async () => {
     const cluster = await startCluster(threeNodes);
     const leader = await cluster.leader();
     await write(leader, table);
@@ -186,7 +194,7 @@ describe("a COMMIT behind a long statement", () => {
   });
 });
 
-test.for([1, 3])(
+test.for(firstInCi([3, 1]))(
   "writes don't wait for a long statement that follows them in the same group commit (%i nodes)",
   async (count) => {
     const cluster = await startCluster(threeNodes.slice(0, count), [...longRaftTimeouts, "-raft-apply-timeout", "1m"]);

@@ -9,6 +9,8 @@ import { markedIndex } from "../../support/commit-mark.ts";
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
+import { anyRuntime } from "../../support/tier.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 const schema = 'CREATE TABLE IF NOT EXISTS t(x UNIQUE); CREATE INDEX IF NOT EXISTS "By x" ON t(x); -- done';
 const steps = ["CREATE TABLE orders(item); INSERT INTO orders VALUES('tea')"];
@@ -78,10 +80,10 @@ async function expectOfflineLife(options: Parameters<Open>[0], reconnect: () => 
   expect(online.ageMs).toBeLessThan(offline.ageMs ?? 0);
 }
 
-test.for([false, true])(
+test.for(firstInCi([true, false]))(
   "an embedded replica starts offline and catches up (outbound-only: %s)",
   async (raftOutboundOnly) => {
-    const hub = (await startCluster(["node"])).node(1);
+    const hub = (await startCluster([anyRuntime])).node(1);
     const member = { nodeId: "device", raftAddr: `127.0.0.1:${await freePort()}`, join: [hub.raftAddress] };
     const options = { ...member, dir: workspace(), raftNonVoter: true, raftOutboundOnly, level: "none" } as const;
     const first = await opened({ ...options, schema });
@@ -138,7 +140,7 @@ test("a replica serves its copy beside a hub of another cluster or key, says why
 test("a secured replica that is killed serves its rows and tokens while the hub is silent", async () => {
   const keyFile = join(workspace(), "cluster.key");
   writeFileSync(keyFile, clusterKey);
-  const cluster = await startCluster(["node"], ["-cluster-key", keyFile]);
+  const cluster = await startCluster([anyRuntime], ["-cluster-key", keyFile]);
   const hub = cluster.node(1);
   const device = await cluster.add("node");
   const flags = ["-raft-non-voter", "-join", hub.raftAddress];

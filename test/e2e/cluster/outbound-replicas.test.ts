@@ -7,6 +7,7 @@ import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
 import { linkOf } from "../../support/slow-link.ts";
+import { variant } from "../../support/variants.ts";
 import { newLink } from "./slow-links.ts";
 
 const oldCheckoutFor = releaseCheckout("0.5.0");
@@ -53,26 +54,29 @@ test("outbound-only replicas with one private address copy a secured database, f
   await expectRows(3);
 });
 
-test("an outbound-only replica that has missed the leader's move fetches its snapshot, and forwards requests meanwhile", async () => {
-  const cluster = await startCluster(["bun"]);
-  const hub = cluster.node(1);
-  const device = await cluster.add("bun");
-  await device.start(outboundTo(hub));
-  await device.stop();
-  await asAdmin(hub, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(6000000)"]);
-  await hub.stop();
-  hub.ports = { http: await freePort(), raft: await freePort() };
-  const link = newLink(linkOf(1_000_000));
-  const address = await link.addressOf(hub.ports.raft, "outside");
-  await hub.start(["-raft-adv-addr", address]);
-  const server = await device.launch(["-raft-non-voter", "-raft-outbound-only", "-join", address]);
-  await eventually(() => expect(server.output).toContain("fetching snapshot of n1"));
-  expect((await asAdmin(device, "/db/query", ["SELECT count(*) FROM t"])).results[0].values).toEqual([[1]]);
-  link.shape = linkOf(Number.POSITIVE_INFINITY);
-  const read = () => asAdmin(device, "/db/query?level=none", ["SELECT count(*) FROM t"]);
-  await eventually(async () => expect((await read()).results[0].values).toEqual([[1]]));
-  expect(server.output).not.toContain("lost node n1");
-});
+variant(
+  "an outbound-only replica that has missed the leader's move fetches its snapshot, and forwards requests meanwhile",
+  async () => {
+    const cluster = await startCluster(["bun"]);
+    const hub = cluster.node(1);
+    const device = await cluster.add("bun");
+    await device.start(outboundTo(hub));
+    await device.stop();
+    await asAdmin(hub, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(6000000)"]);
+    await hub.stop();
+    hub.ports = { http: await freePort(), raft: await freePort() };
+    const link = newLink(linkOf(1_000_000));
+    const address = await link.addressOf(hub.ports.raft, "outside");
+    await hub.start(["-raft-adv-addr", address]);
+    const server = await device.launch(["-raft-non-voter", "-raft-outbound-only", "-join", address]);
+    await eventually(() => expect(server.output).toContain("fetching snapshot of n1"));
+    expect((await asAdmin(device, "/db/query", ["SELECT count(*) FROM t"])).results[0].values).toEqual([[1]]);
+    link.shape = linkOf(Number.POSITIVE_INFINITY);
+    const read = () => asAdmin(device, "/db/query?level=none", ["SELECT count(*) FROM t"]);
+    await eventually(async () => expect((await read()).results[0].values).toEqual([[1]]));
+    expect(server.output).not.toContain("lost node n1");
+  },
+);
 
 test("a replica that the leader can't reach names the cure, and gets its data with -raft-outbound-only", async () => {
   const cluster = await startCluster(["bun"]);
@@ -95,7 +99,7 @@ test("a voter is refused the flag -raft-outbound-only", async () => {
     expect((await refusedStart(voter, [...flags, "-join-attempts=1"])).output).toContain("node n2 is a voter");
 });
 
-test("an outbound-only replica is refused while a voter runs 0.5.0, whether or not it leads", async (context) => {
+variant("an outbound-only replica is refused while a voter runs 0.5.0, whether or not it leads", async (context) => {
   const cluster = await idleCluster(["bun", "node", "bun"], longRaftTimeouts);
   const hub = cluster.node(1);
   const old = cluster.node(2);

@@ -12,6 +12,7 @@ import {
   numberOf,
   query,
   refusedStart,
+  sharedCluster,
   startCluster,
   threeNodes,
   write,
@@ -19,6 +20,8 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -34,15 +37,15 @@ const recover = ({ dir }: MemberProcess, members: readonly MemberProcess[]): voi
 
 /** Adds larger rows, so that entries and checkpoints have different sizes. */
 async function fill(node: MemberProcess): Promise<void> {
-  await write(node, table);
+  await write(node, "DROP TABLE IF EXISTS foo", table);
   for (let row = 0; row < 20; row++) await write(node, insert, "UPDATE foo SET name = hex(randomblob(3000))");
 }
 
 describe("losing nodes", () => {
-  test.each(["lost its quorum", "been removed"])(
+  test.each(firstInCi(["lost its quorum", "been removed"]))(
     "with -raft-cluster-remove-shutdown, a node that has %s fails to remove itself, and exits with 1",
     async (cause) => {
-      const cluster = await startCluster(["node", "node"], [...rather, "-raft-cluster-remove-shutdown"]);
+      const cluster = await startCluster([anyRuntime, anyRuntime], [...rather, "-raft-cluster-remove-shutdown"]);
       const [leader, follower] = [await cluster.leader(), await cluster.follower()];
       if (cause === "lost its quorum") await leader.kill();
       else await ask(leader, "/remove", { method: "DELETE", body: JSON.stringify({ id: follower.id }) });
@@ -54,8 +57,24 @@ describe("losing nodes", () => {
     },
   );
 
+  test("a write during which the leader loses its quorum reports an unknown outcome before its timeout", async () => {
+    // With a shorter election timeout, the node itself would soon abandon the write.
+    const timing = ["-raft-heartbeat-timeout", "4s", "-raft-leader-lease-timeout", "4s"];
+    const cluster = await startCluster(threeNodes, [...timing, "-raft-election-timeout", "60s"]);
+    const leader = await cluster.leader();
+    await write(leader, table);
+    for (const follower of await cluster.followers()) follower.pause();
+    const { status, text } = await execute(leader, [insert], "?timeout=5s");
+    const reason = "leadership lost while committing log; whether this request was carried out is unknown";
+    expect([status, text]).toEqual([200, `{"results":[],"error":"${reason}"}`]);
+  });
+});
+
+describe("crashes and restarts", () => {
+  const shared = sharedCluster(threeNodes, rather);
+
   test("the cluster stays writable after losing a minority, and restarted nodes catch up", async () => {
-    const cluster = await startCluster(threeNodes, rather);
+    const { cluster } = shared;
     await fill(await cluster.leader());
     const follower = await cluster.follower();
     await follower.kill();
@@ -72,7 +91,7 @@ describe("losing nodes", () => {
   });
 
   test("without a quorum only level=none reads succeed, and writes resume when a majority returns", async () => {
-    const cluster = await startCluster(threeNodes, rather);
+    const { cluster } = shared;
     const leader = await cluster.leader();
     await fill(leader);
     const followers = await cluster.followers();
@@ -91,20 +110,8 @@ describe("losing nodes", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("a write during which the leader loses its quorum reports an unknown outcome before its timeout", async () => {
-    // With a shorter election timeout, the node itself would soon abandon the write.
-    const timing = ["-raft-heartbeat-timeout", "4s", "-raft-leader-lease-timeout", "4s"];
-    const cluster = await startCluster(threeNodes, [...timing, "-raft-election-timeout", "60s"]);
-    const leader = await cluster.leader();
-    await write(leader, table);
-    for (const follower of await cluster.followers()) follower.pause();
-    const { status, text } = await execute(leader, [insert], "?timeout=5s");
-    const reason = "leadership lost while committing log; whether this request was carried out is unknown";
-    expect([status, text]).toEqual([200, `{"results":[],"error":"${reason}"}`]);
-  });
-
   test("acknowledged writes survive a simultaneous crash of all nodes", async () => {
-    const cluster = await startCluster(threeNodes, rather);
+    const { cluster } = shared;
     await fill(await cluster.leader());
     const views = async () => (await Promise.all(cluster.up.map((node) => node.view()))).map((view) => view?.term);
     const before = Math.max(...(await views()).map((term) => term ?? 0));
@@ -149,7 +156,7 @@ describe("recovering a quorum with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("peers.json recovers a cluster from two surviving nodes at new addresses", async () => {
+  variant("peers.json recovers a cluster from two surviving nodes at new addresses", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);
@@ -167,7 +174,7 @@ describe("recovering a quorum with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("two empty nodes with peers.json wait for the node that has the data, even after a restart", async () => {
+  variant("two empty nodes with peers.json wait for the node that has the data, even after a restart", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const survivor = await cluster.leader();
     await fill(survivor);
@@ -241,40 +248,43 @@ describe("recovering a quorum with raft/peers.json", () => {
     }
   });
 
-  test("a node that joins a recovery late saves its database before a snapshot replaces it, or exits if it can't", async () => {
-    const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
-    await fill(await cluster.leader());
-    await expectSame(cluster, ["n1", "n2", "n3"]);
-    await cluster.end();
-    const [late, early] = [cluster.node(1), [cluster.node(2), cluster.node(3)]];
-    recover(late, [late]);
-    await late.start();
-    await write(late, "INSERT INTO foo(name) VALUES(zeroblob(3000000))");
-    await late.stop();
-    for (const node of cluster.nodes) recover(node, cluster.nodes);
-    await Promise.all(early.map((node) => node.start()));
-    const leader = await cluster.leader();
-    for (let row = 0; row < 20; row++) await write(leader, insert);
-    // A checkpoint keeps no entries from before a load, not even for a follower that needs them.
-    const body = new Uint8Array(await (await fetch(`${leader.url}/db/backup`)).arrayBuffer());
-    expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
-    await write(leader, insert);
-    for (const node of early) await ask(node, "/snapshot", { method: "POST" });
-    const obstacle = join(late.dir, "before-recovery.new");
-    mkdirSync(obstacle);
-    expect((await refusedStart(late, [])).output).toContain("failed to save this node's database");
-    rmdirSync(obstacle);
-    await late.start();
-    await expectSame(cluster, ["n1", "n2", "n3"]);
-    const copiesOf = ({ dir }: MemberProcess): readonly string[] =>
-      readdirSync(dir).filter((name) => name.startsWith("before-recovery"));
-    expect(cluster.nodes.map((node) => copiesOf(node).length)).toEqual([1, 0, 0]);
-    const saved = new DatabaseSync(join(late.dir, ...copiesOf(late)));
-    expect(saved.prepare(`SELECT (${count}) AS n, * FROM pragma_integrity_check`).all()).toEqual([
-      { n: 21, integrity_check: "ok" },
-    ]);
-    saved.close();
-  });
+  variant(
+    "a node that joins a recovery late saves its database before a snapshot replaces it, or exits if it can't",
+    async () => {
+      const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
+      await fill(await cluster.leader());
+      await expectSame(cluster, ["n1", "n2", "n3"]);
+      await cluster.end();
+      const [late, early] = [cluster.node(1), [cluster.node(2), cluster.node(3)]];
+      recover(late, [late]);
+      await late.start();
+      await write(late, "INSERT INTO foo(name) VALUES(zeroblob(3000000))");
+      await late.stop();
+      for (const node of cluster.nodes) recover(node, cluster.nodes);
+      await Promise.all(early.map((node) => node.start()));
+      const leader = await cluster.leader();
+      for (let row = 0; row < 20; row++) await write(leader, insert);
+      // A checkpoint keeps no entries from before a load, not even for a follower that needs them.
+      const body = new Uint8Array(await (await fetch(`${leader.url}/db/backup`)).arrayBuffer());
+      expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
+      await write(leader, insert);
+      for (const node of early) await ask(node, "/snapshot", { method: "POST" });
+      const obstacle = join(late.dir, "before-recovery.new");
+      mkdirSync(obstacle);
+      expect((await refusedStart(late, [])).output).toContain("failed to save this node's database");
+      rmdirSync(obstacle);
+      await late.start();
+      await expectSame(cluster, ["n1", "n2", "n3"]);
+      const copiesOf = ({ dir }: MemberProcess): readonly string[] =>
+        readdirSync(dir).filter((name) => name.startsWith("before-recovery"));
+      expect(cluster.nodes.map((node) => copiesOf(node).length)).toEqual([1, 0, 0]);
+      const saved = new DatabaseSync(join(late.dir, ...copiesOf(late)));
+      expect(saved.prepare(`SELECT (${count}) AS n, * FROM pragma_integrity_check`).all()).toEqual([
+        { n: 21, integrity_check: "ok" },
+      ]);
+      saved.close();
+    },
+  );
 
   test("an invalid peers.json stops the node with the reason, and leaves its data unchanged", async () => {
     const cluster = await startCluster(["bun"]);

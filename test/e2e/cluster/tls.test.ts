@@ -16,6 +16,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 
 const fixtures = join(import.meta.dirname, "../../fixtures/tls");
 const pem = (name: string): string => join(fixtures, `${name}.pem`);
@@ -86,17 +87,23 @@ describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
 });
 
 describe("TLS between nodes", () => {
-  test("a node verifies a peer's certificate against the dialled host, or against -node-verify-server-name", async () => {
-    const cluster = await startCluster(["node", "bun"], [...shows("node"), ...trusts(), ...longRaftTimeouts]);
-    const first = cluster.node(1);
-    await write(first, table);
-    const third = await cluster.add("bun");
-    const join1 = ["-join", first.raftAddress, ...attempts];
-    const wrong = await refusedStart(third, ["-node-verify-server-name", "other.test", ...join1]);
-    expect([wrong.code, wrong.output]).toEqual([1, expect.stringMatching(/tls: failed to verify certificate: x509: /)]);
-    await third.start(["-node-verify-server-name", "node.test", ...join1]);
-    await expectSame(cluster, ["n1", "n2", "n3"]);
-  });
+  variant(
+    "a node verifies a peer's certificate against the dialled host, or against -node-verify-server-name",
+    async () => {
+      const cluster = await startCluster(["node", "bun"], [...shows("node"), ...trusts(), ...longRaftTimeouts]);
+      const first = cluster.node(1);
+      await write(first, table);
+      const third = await cluster.add("bun");
+      const join1 = ["-join", first.raftAddress, ...attempts];
+      const wrong = await refusedStart(third, ["-node-verify-server-name", "other.test", ...join1]);
+      expect([wrong.code, wrong.output]).toEqual([
+        1,
+        expect.stringMatching(/tls: failed to verify certificate: x509: /),
+      ]);
+      await third.start(["-node-verify-server-name", "node.test", ...join1]);
+      await expectSame(cluster, ["n1", "n2", "n3"]);
+    },
+  );
 
   test("a peer certificate that lacks the host name is rejected unless -node-no-verify is set", async () => {
     const cluster = await startCluster(["bun"], [...shows("unnamed"), ...trusts()]);
@@ -111,7 +118,7 @@ describe("TLS between nodes", () => {
     await expectSame(careless, ["n1", "n2"]);
   });
 
-  test("a connecting peer's certificate must have the common name in -node-verify-common-name", async () => {
+  variant("a connecting peer's certificate must have the common name in -node-verify-common-name", async () => {
     const flags = [...shows("node"), ...mutual, "-node-verify-common-name", "node-1", ...longRaftTimeouts];
     const cluster = await startCluster(["node", "bun"], flags);
     const first = cluster.node(1);

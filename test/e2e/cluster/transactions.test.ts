@@ -14,6 +14,7 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { ChangeFollower } from "./change-follower.ts";
 
 /** A client that sends each request to another node. */
@@ -144,7 +145,7 @@ test("a transaction that began before change capture was enabled commits, and it
 });
 
 test("a libSQL script that fails inside its transaction leaves that transaction open, even through a follower", async () => {
-  const cluster = await startCluster(["node", "node"], longRaftTimeouts);
+  const cluster = await startCluster([anyRuntime, anyRuntime], longRaftTimeouts);
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   await write(leader, "CREATE TABLE t(x)");

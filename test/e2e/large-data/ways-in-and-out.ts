@@ -11,30 +11,29 @@ import { LargeCluster, roles } from "./large-cluster.ts";
 import { schema, selectAll } from "./large-table.ts";
 import { describeSizes, type Runtimes, type Sweep, waitMsMax } from "./sweep.ts";
 
+type Role = (typeof roles)[number];
+
 /** Declares the tests for the database with this name, or for the default one. Each test leaves the table in the database. */
 export function describeWaysInAndOut(database: string | null, runtimes: Runtimes): void {
   describeSizes(database, runtimes, (sweep) => {
-    fileLoads(sweep);
-    for (const role of roles) downloads(sweep, role);
+    // CI goes through the leader for the default database, and through the follower for the named one.
+    const ownRoles: readonly Role[] = isFullTier ? roles : [database === null ? "leader" : "follower"];
+    fileLoads(sweep, ownRoles);
+    for (const role of ownRoles) downloads(sweep, role);
     backups(sweep);
     // These move the whole file, whichever database has the table, so CI runs them only once.
     if (database === null || isFullTier) {
       clusterRestores(sweep);
       snapshotTransfer(sweep);
     }
-    if (database !== null) copyAndErasure(sweep);
-    textLoads(sweep, database === null ? "leader" : "follower");
+    if (database !== null) copyAndErasure(sweep, ownRoles);
+    textLoads(sweep, ownRoles);
   });
 }
 
-/** For the slowest operations, CI goes only through the follower, which also runs the leader's part. */
-const slowRoles = isFullTier ? roles : (["follower"] as const);
-
-function fileLoads(sweep: Sweep): void {
-  for (const role of roles)
-    for (const format of slowRoles.some((one) => one === role)
-      ? (["sqlite", "sqlite.gz"] as const)
-      : (["sqlite"] as const))
+function fileLoads(sweep: Sweep, ownRoles: readonly Role[]): void {
+  for (const role of ownRoles)
+    for (const format of ["sqlite", "sqlite.gz"] as const)
       sweep.stream(`a large ${format} file is loaded through the ${role}`, async () => {
         const { cluster, table } = sweep;
         await cluster.clear();
@@ -43,7 +42,7 @@ function fileLoads(sweep: Sweep): void {
       });
 }
 
-function downloads(sweep: Sweep, role: (typeof roles)[number]): void {
+function downloads(sweep: Sweep, role: Role): void {
   for (const parameters of ["fmt=binary", "fmt=delete", "vacuum", "compress", "noleader", "fmt=sql"])
     sweep.stream(`a large backup with ${parameters} from the ${role} is complete`, async () => {
       const { cluster, table } = sweep;
@@ -144,8 +143,8 @@ async function isStoredIn(directory: string, text: string): Promise<boolean> {
   return false;
 }
 
-function copyAndErasure(sweep: Sweep): void {
-  for (const role of slowRoles)
+function copyAndErasure(sweep: Sweep, ownRoles: readonly Role[]): void {
+  for (const role of ownRoles)
     test(`a large database is copied, rewritten and erased through the ${role}`, async () => {
       const { cluster, table } = sweep;
       await cluster.manage(role, "POST", `/databases/copy?from=${cluster.database}&timeout=30m`);
@@ -171,12 +170,9 @@ const imports = [
   { role: "follower", format: "csv" },
 ] as const;
 
-/**
- * These come last, because they need more memory than streams, and a process keeps it for a while.
- * CI divides the imports between the two databases, and runs only the one through `importerInCi`.
- */
-function textLoads(sweep: Sweep, importerInCi: (typeof roles)[number]): void {
-  for (const { role, format } of imports.filter(({ role }) => isFullTier || role === importerInCi))
+/** These come last, because they need more memory than streams, and a process keeps it for a while. */
+function textLoads(sweep: Sweep, ownRoles: readonly Role[]): void {
+  for (const { role, format } of imports.filter(({ role }) => ownRoles.includes(role)))
     test(`a ${format} file is imported through the ${role}, and both nodes stream its rows as changes`, async () => {
       const { cluster, table, peaks } = sweep;
       await cluster.clear(...schema);
@@ -193,7 +189,7 @@ function textLoads(sweep: Sweep, importerInCi: (typeof roles)[number]): void {
       await recording.return?.();
     });
 
-  test.each(slowRoles)("a large SQL dump is loaded through the %s", async (role) => {
+  test.each(ownRoles)("a large SQL dump is loaded through the %s", async (role) => {
     const { cluster, tableInMemory } = sweep;
     await cluster.clear();
     await cluster.upload(role, "load", await tableInMemory.file("sql"));

@@ -7,6 +7,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
 
 /** Writes a configuration file for backups into a directory, and returns both. */
@@ -130,7 +131,7 @@ test("-auto-backup reports failures and the last success as metrics, and replace
   expect(namesIn(dir)).toContain("db.gz");
 });
 
-test("a recovered copy of a cluster uploads no backup while the original cluster is still uploading", async () => {
+variant("a recovered copy of a cluster uploads no backup while the original cluster is still uploading", async () => {
   const { file } = dirPlan({ interval: "1s" });
   const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
   const flags = ["-node-id", "a", "-auto-backup", file];
@@ -181,14 +182,17 @@ describe("scheduled backups on an idle leader", () => {
     expect(textIn(dir)).not.toContain("drill");
   });
 
-  test("an idle leader never overwrites a scheduled backup that a successor cluster has uploaded to the same location", async () => {
-    const { file, dir } = dirPlan();
-    const { url } = await idle(file);
-    await idle(file, "successor");
-    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
-    expect((await varsOf(url)).num_uploads_ok).toBe(1);
-    expect(textIn(dir)).toContain("successor");
-  });
+  variant(
+    "an idle leader never overwrites a scheduled backup that a successor cluster has uploaded to the same location",
+    async () => {
+      const { file, dir } = dirPlan();
+      const { url } = await idle(file);
+      await idle(file, "successor");
+      await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
+      expect((await varsOf(url)).num_uploads_ok).toBe(1);
+      expect(textIn(dir)).toContain("successor");
+    },
+  );
 
   test("an idle leader never overwrites a newer backup that an older release has uploaded", async () => {
     const { file, dir } = dirPlan();

@@ -7,7 +7,8 @@ import { eventually, idleCluster, numberOf, threeNodes, write } from "../../supp
 import { freePort } from "../../support/free-port.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { fileOf } from "./application-files.ts";
 
 const makeBackup = (): Uint8Array<ArrayBuffer> =>
@@ -35,7 +36,7 @@ const allRows = '"values":[[5000]]';
 
 /** Starts a node that must not start. Returns its output. */
 async function refusedStart(directory: string, flags: readonly string[]): Promise<string> {
-  const server = await ServerProcess.launch({ runtime: "node", dir: directory, flags });
+  const server = await ServerProcess.launch({ runtime: anyRuntime, dir: directory, flags });
   expect(await server.ended).toBe(1);
   return server.output;
 }
@@ -61,7 +62,7 @@ test("-auto-restore picks the newest timestamped backup if timestamp is set or n
   const older = fileOf("CREATE TABLE old (a)");
   const files = { "20250101000000_db": older, "20260101000000_db": backup, "20270101000000_other": older };
   for (const flags of [restoring(files), restoring({ ...files, db: older }, { timestamp: true })]) {
-    const { url } = await startNode("node", undefined, flags);
+    const { url } = await startNode(anyRuntime, undefined, flags);
     expect(await countOf(url)).toContain(allRows);
   }
 });
@@ -77,7 +78,7 @@ test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", as
   ] as const) {
     const directory = join(workspace(), "data");
     expect(await refusedStart(directory, restoring({ db }, { continue_on_failure: true }))).toMatch(reason);
-    const server = await startNode("node", directory, restoring({ db: backup }));
+    const server = await startNode(anyRuntime, directory, restoring({ db: backup }));
     expect(await countOf(server.url)).toContain(allRows);
     await server.end("SIGKILL");
   }
@@ -88,7 +89,7 @@ test("-auto-restore stops the node if the backup is missing, unless continue_on_
   expect(await refusedStart(directory, restoring({}))).toMatch(
     /failed to download auto-restore file: .*: there is no such/,
   );
-  const server = await startNode("node", directory, restoring({}, { continue_on_failure: true }));
+  const server = await startNode(anyRuntime, directory, restoring({}, { continue_on_failure: true }));
   expect(server.output).toContain("continuing with node startup anyway");
   expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
 });
@@ -131,7 +132,7 @@ test("a node rejects writes until -auto-restore has finished", async () => {
     secret_access_key: "s",
   };
   const flags = restoring({}, { type: "s3", sub });
-  const server = await ServerProcess.launch({ runtime: "node", dir: join(workspace(), "data"), flags });
+  const server = await ServerProcess.launch({ runtime: anyRuntime, dir: join(workspace(), "data"), flags });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   const response = await waiting.promise;
   response.setHeader("content-length", backup.length);
@@ -143,11 +144,11 @@ test("a node rejects writes until -auto-restore has finished", async () => {
   expect(await countOf(server.url)).toContain(allRows);
 });
 
-test("after a single node and its disk are lost under load, -auto-restore recovers its last backup", async () => {
+variant("after a single node and its disk are lost under load, -auto-restore recovers its last backup", async () => {
   const tempDir = workspace();
   const [dir, data, plan] = [join(tempDir, "backups"), join(tempDir, "data"), join(tempDir, "backup.json")];
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
-  const first = await startNode("node", data, ["-auto-backup", plan]);
+  const first = await startNode(anyRuntime, data, ["-auto-backup", plan]);
   await post(first.url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)"]);
   let written = 0;
   let isOver = false;
@@ -168,20 +169,20 @@ test("after a single node and its disk are lost under load, -auto-restore recove
   isOver = true;
   await load;
   rmSync(data, { recursive: true });
-  const restored = await startNode("node", data, ["-auto-backup", plan, "-auto-restore", plan]);
+  const restored = await startNode(anyRuntime, data, ["-auto-backup", plan, "-auto-restore", plan]);
   const [, rows = "0"] = /"values":\[\[(\d+)\]\]/.exec(await countOf(restored.url)) ?? [];
   expect(Number(rows)).toBeGreaterThanOrEqual(writtenBefore);
   expect(Number(rows)).toBeLessThanOrEqual(written + 1);
   expect(await post(restored.url, "/db/query", ["SELECT max(a) + 1 = count(*) FROM t"])).toContain('"values":[[1]]');
 });
 
-test("wiped nodes recover their data with their original flags, including -join, plus -auto-restore", async () => {
+variant("wiped nodes recover their data with their original flags, including -join, plus -auto-restore", async () => {
   const tempDir = workspace();
   const plan = join(tempDir, "backup.json");
   const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: tempDir, name: "db" } });
   // PowerShell writes files in UTF-16.
   writeFileSync(plan, `\ufeff${text}`, "utf16le");
-  const cluster = await idleCluster(["node", "node"], ["-auto-backup", plan]);
+  const cluster = await idleCluster([anyRuntime, anyRuntime], ["-auto-backup", plan]);
   await cluster.formUp();
   const first = cluster.node(1);
   await write(first, "CREATE TABLE t AS SELECT 7 AS a");

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
+import { firstInCi } from "../../support/variants.ts";
 import { WrongClock } from "../../support/wrong-clock.ts";
 import { restore } from "./restore-command.ts";
 
@@ -41,7 +42,7 @@ class NodeWithClock {
 
 const rowsIn = (file: string): number => Number(execFileSync("sqlite3", [file, "SELECT count(*) FROM t"]));
 
-test.each([4 * dayMs, -4 * dayMs])(
+test.each(firstInCi([4 * dayMs, -4 * dayMs]))(
   "point-in-time restores return the right rows although the leader's clock was off by %i ms for a while",
   async (errorMs) => {
     const node = new NodeWithClock();
@@ -120,7 +121,7 @@ test("a restore by time warns of a steady skew of seconds, which the metrics sho
   expect(rowsIn(output)).toBe(2);
 });
 
-test.each([dayMs, -dayMs])(
+test.each(firstInCi([dayMs, -dayMs]))(
   "backup retention and restores follow upload order after a node starts with its clock off by %i ms",
   async (errorMs) => {
     const node = new NodeWithClock();

@@ -4,6 +4,7 @@
  */
 import { expect, onTestFinished, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
 
 const state = `concat_ws(' ', changes(), total_changes(), last_insert_rowid(), 'a' LIKE 'A',
@@ -148,7 +149,7 @@ test.for([
 });
 
 test("writes through the HTTP API have the state of a plain SQLite connection while their changes are captured", async () => {
-  const { url } = await startNode("node", undefined, ["-fk"]);
+  const { url } = await startNode(anyRuntime, undefined, ["-fk"]);
   const changes = await fetch(`${url}/db/changes`);
   expect(changes.status).toBe(200);
   const script = [...schema, ...statements.filter((sql) => !/^(?:SELECT|EXPLAIN)/.test(sql)), ...contents];

@@ -8,7 +8,7 @@ import { hasSqlite3 } from "../../support/has-sqlite3.ts";
 import { execute, query } from "../../support/http-calls.ts";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import type { ServerProcess } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { fileOf, fileWithNull, plants } from "./application-files.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -103,11 +103,11 @@ test("a loaded database with a trigger on its FTS5 content table accepts writes,
     CREATE TRIGGER ai AFTER INSERT ON search_content BEGIN INSERT INTO search(rowid, body) VALUES(new.id, new.body); END;
     CREATE VIRTUAL TABLE search USING fts5(body, content=search_content, content_rowid=id)`);
   const insert = ["INSERT INTO search_content(body) VALUES('word')"];
-  const first = await startNode("node", dir);
+  const first = await startNode(anyRuntime, dir);
   expect(await send(first, "/db/load", file)).toMatchObject({ status: 200, warning: null });
   await execute(first.url, insert);
   await first.end("SIGKILL");
-  const second = await startNode("node", dir);
+  const second = await startNode(anyRuntime, dir);
   await execute(second.url, insert);
   expect(await query(second.url, "SELECT rowid FROM search('word')")).toContain("[[1],[2]]");
 });

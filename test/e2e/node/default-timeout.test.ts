@@ -1,11 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/web/client.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
 
 test("-db-timeout ends reads, writes and statements of transactions, and spares the writes around them", async () => {
-  const { url } = await startNode("node", undefined, ["-db-timeout=1s"]);
+  const { url } = await startNode(anyRuntime, undefined, ["-db-timeout=1s"]);
   const root = await open({ url });
   onTestFinished(() => root.close());
   for (const [db, query] of [
@@ -27,7 +28,7 @@ test("-db-timeout ends reads, writes and statements of transactions, and spares 
 });
 
 test("a request's own db_timeout overrides -db-timeout, and a load is exempt", async () => {
-  const { url } = await startNode("node", undefined, ["-db-timeout=20ms"]);
+  const { url } = await startNode(anyRuntime, undefined, ["-db-timeout=20ms"]);
   const slow = (table: string) => `CREATE TABLE ${table} AS ${endless.replace("FROM n)", "FROM n LIMIT 1000000)")}`;
   expect(await post(url, "/db/execute", [slow("a")])).toContain("-db-timeout");
   expect(await post(url, "/db/execute?db_timeout=1m", [slow("a")])).not.toContain("error");

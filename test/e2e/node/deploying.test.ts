@@ -7,6 +7,7 @@ import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
+import { variant } from "../../support/variants.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
@@ -82,7 +83,7 @@ describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
     expect(run("held")).toBe("a listed node has stayed stopped\n");
   });
 
-  test("pods configured as in rqlite's Helm chart form a cluster", () => {
+  variant("pods configured as in rqlite's Helm chart form a cluster", () => {
     expect(run("helm")).toBe("the chart's pods have formed a cluster\n");
   });
 });

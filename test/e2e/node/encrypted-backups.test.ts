@@ -7,7 +7,8 @@ import { describe, expect, test, vi } from "vitest";
 import { eventually, startCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 import { StoreServices } from "../runtimes/store-servers.ts";
 import { filesOf, restoreDir } from "./replica-directory.ts";
 import { restore } from "./restore-command.ts";
@@ -108,7 +109,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     }
   });
 
-  test("repeated -identity and -backup-identity flags use the keys from all of their files", async () => {
+  variant("repeated -identity and -backup-identity flags use the keys from all of their files", async () => {
     const [{ key, backups }, other] = [await backedUp("bun"), newKey()];
     const flags = (flag: string, ...paths: string[]) => paths.flatMap((path) => [flag, path]);
     const verify = (...paths: string[]) => restore("bun", ...flags("-identity", ...paths), "-verify", backups.url);
@@ -147,7 +148,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(stored()).toEqual(before);
   });
 
-  test("a restored cluster resumes its encrypted replica once it is restarted with -backup-recipients", async () => {
+  variant("a restored cluster resumes its encrypted replica once it is restarted with -backup-recipients", async () => {
     const [{ key, backups }, data] = [await backedUp("bun"), join(workspace(), "data")];
     const past = new Date(Date.now() - 120_000);
     for (const file of filesOf(backups.dir)) utimesSync(join(backups.dir, file.key), past, past);
@@ -176,7 +177,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(second.server.output).not.toContain("shipping the whole database");
   });
 
-  test.for(isFullTier ? (["s3", "gcs", "ssh"] as const) : (["s3", "ssh"] as const))(
+  test.for(firstInCi(["s3", "gcs", "ssh"] as const))(
     "a large encrypted backup is uploaded to %s and restored from there",
     async (type, context) => {
       const services = new StoreServices();
@@ -186,19 +187,19 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
       const [key, { plan }, data] = [newKey(), newBackups(), join(workspace(), "data")];
       if (store.sub) writeFileSync(plan, JSON.stringify({ type, interval: "200ms", sub: store.sub }));
       const flags = ["-replicate", store.url, "-auto-backup", plan, ...key.flags];
-      const server = await startNode("node", data, flags);
+      const server = await startNode(anyRuntime, data, flags);
       await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(9000000) AS a"]);
       await uploaded(server);
       await server.end("SIGTERM");
-      const again = await startNode("node", data, flags);
+      const again = await startNode(anyRuntime, data, flags);
       const continued = { replication: { last_txid: 1 }, auto_backups: { last_index: expect.stringMatching(/^[^0]/) } };
       await expect.poll(() => statusOf(again)).toMatchObject(continued);
       expect(again.output).not.toMatch(/completed auto upload|shipping the whole/);
       for (const source of [`-restore-from=${store.url}`, `-auto-restore=${plan}`]) {
         const dir = join(workspace(), "data");
-        const keyless = await ServerProcess.launch({ runtime: "node", dir, flags: [source] });
+        const keyless = await ServerProcess.launch({ runtime: anyRuntime, dir, flags: [source] });
         expect([await keyless.ended, keyless.output]).toEqual([1, expect.stringContaining("the backup is encrypted")]);
-        const restored = await startNode("node", dir, [source, "-backup-identity", key.identity]);
+        const restored = await startNode(anyRuntime, dir, [source, "-backup-identity", key.identity]);
         expect(await post(restored.url, "/db/query", ["SELECT length(a) FROM t"])).toContain("[[9000000]]");
       }
     },

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 const insert = (node: ServerProcess, bytes: number): Promise<string> =>
   post(node.url, "/db/execute", [`INSERT INTO t VALUES(randomblob(${bytes}))`]).catch(String);
@@ -41,7 +42,7 @@ async function expectStop(path: string, writesBefore: number): Promise<void> {
 
 test("a node whose data directory is deleted stops acknowledging writes", () => expectStop(".", 0));
 
-test.each(["log/0000000000000001.log", "db.sqlite", "hard-state"])(
+test.each(firstInCi(["log/0000000000000001.log", "db.sqlite", "hard-state"]))(
   "a node that runs writes on its main thread shuts down when its file %s is deleted",
   (path) => expectStop(path, 300),
 );

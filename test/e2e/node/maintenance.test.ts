@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 test("/snapshot and /reap write a checkpoint, and report whether there was anything new", async () => {
-  const { url } = await startNode("node", undefined, ["-raft-snap-int=1h"]);
+  const { url } = await startNode(anyRuntime, undefined, ["-raft-snap-int=1h"]);
   const ask = async (path: string): Promise<readonly [number, string]> => {
     const response = await fetch(url + path, { method: "POST" });
     return [response.status, await response.text()];
@@ -23,7 +24,7 @@ test("/snapshot and /reap write a checkpoint, and report whether there was anyth
 
 test("-raft-snap and -raft-snap-wal-size each trigger a checkpoint when the log grows", async () => {
   for (const flag of ["-raft-snap=5", "-raft-snap-wal-size=20000"]) {
-    const { url } = await startNode("node", undefined, ["-raft-snap-int=100ms", flag]);
+    const { url } = await startNode(anyRuntime, undefined, ["-raft-snap-int=100ms", flag]);
     await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
     for (let a = 0; a < 6; a++) await post(url, "/db/execute", ["INSERT INTO t VALUES (zeroblob(4000))"]);
     await eventually(async () => {
@@ -37,7 +38,7 @@ test("-raft-snap and -raft-snap-wal-size each trigger a checkpoint when the log 
 });
 
 test("-auto-vacuum-int and -auto-optimize-int vacuum and analyze the database periodically", async () => {
-  const server = await startNode("node", undefined, ["-auto-vacuum-int=1s", "-auto-optimize-int=1s"]);
+  const server = await startNode(anyRuntime, undefined, ["-auto-vacuum-int=1s", "-auto-optimize-int=1s"]);
   const { url } = server;
   await post(url, "/db/execute", [
     "CREATE TABLE t (a INTEGER PRIMARY KEY, b)",

@@ -6,6 +6,7 @@ import { freePort } from "../../support/free-port.ts";
 import { installed, packageDir } from "../../support/installed-package.ts";
 import { post, workspace } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
+import { variant } from "../../support/variants.ts";
 import { WebhookReceiver } from "../cluster/webhook-receiver.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -85,7 +86,7 @@ test.for(["bun", "deno"] as const)(
   },
 );
 
-test("the npm package's server uses Deno's native workers, so a 150 MB load doesn't crash it", async () => {
+variant("the npm package's server uses Deno's native workers, so a 150 MB load doesn't crash it", async () => {
   const server = await startOn("deno");
   const body = `CREATE TABLE foo(v);${`INSERT INTO foo VALUES(length('${"x".repeat(100_000)}'));`.repeat(1500)}`;
   expect(await (await fetch(`${server.url}/db/load`, { method: "POST", body })).text()).not.toContain("error");
@@ -94,7 +95,7 @@ test("the npm package's server uses Deno's native workers, so a 150 MB load does
 });
 
 // npm runs `prepare` in a clone, and packs the clone.
-test("installing from a git clone provides the same commands as the npm package", () => {
+variant("installing from a git clone provides the same commands as the npm package", () => {
   const clone = workspace();
   mkdirSync(join(clone, "dist"));
   cpSync(packageDir, join(clone, "dist/npm"), { recursive: true });

@@ -10,7 +10,8 @@ import { eventually, idleCluster, numberOf, threeNodes } from "../../support/clu
 import { ltxFiles, replicas, writeLtx } from "../../support/ltx-fixtures.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { expectedStates } from "../../unit/backup/log/replica-harness.ts";
 import { restore } from "./restore-command.ts";
 
@@ -53,15 +54,15 @@ test.each([
 ])("quolite restore writes libSQL's file %s unchanged, and doesn't call it damaged", (fixture, stderr, verdict) => {
   const { url, file } = libsqlReplica(fixture);
   const output = join(workspace(), "out.db");
-  expect(restore("node", "-o", output, url)).toMatchObject({ status: 0, stderr });
+  expect(restore(anyRuntime, "-o", output, url)).toMatchObject({ status: 0, stderr });
   expect(readFileSync(output).equals(file)).toBe(true);
-  const verified = restore("node", "-verify", url);
+  const verified = restore(anyRuntime, "-verify", url);
   expect(verified.stdout || verified.stderr).toMatch(verdict);
 });
 
 test("quolite restore still finds damage in a file with libSQL's vector index", () => {
   const { url } = libsqlReplica("vectors", (file) => void file.fill(0xff, file.readUInt16BE(16)));
-  expect(restore("node", "-o", join(workspace(), "out.db"), url)).toMatchObject({
+  expect(restore(anyRuntime, "-o", join(workspace(), "out.db"), url)).toMatchObject({
     status: 1,
     stderr: expect.stringContaining("the database is damaged"),
   });
@@ -69,11 +70,13 @@ test("quolite restore still finds damage in a file with libSQL's vector index", 
 
 test("quolite restore lists restore points, and restores one by -txid or -timestamp", () => {
   const tempDir = workspace();
-  const { stdout } = restore("node", "-list", url);
+  const { stdout } = restore(anyRuntime, "-list", url);
   expect(stdout.split("\n").slice(1, -1)).toEqual(states.map(([txid, { timestamp }]) => `${txid}  ${timestamp}`));
   const [txid, state] = states[4] ?? ["", null];
-  expect(restore("node", "-txid", txid, "-o", join(tempDir, "a"), url).status).toBe(0);
-  expect(restore("node", "-timestamp", states[5]?.[1].timestamp ?? "", "-o", join(tempDir, "b"), url).status).toBe(0);
+  expect(restore(anyRuntime, "-txid", txid, "-o", join(tempDir, "a"), url).status).toBe(0);
+  expect(restore(anyRuntime, "-timestamp", states[5]?.[1].timestamp ?? "", "-o", join(tempDir, "b"), url).status).toBe(
+    0,
+  );
   expect([sha256(join(tempDir, "a")), sha256(join(tempDir, "b"))]).toEqual([state?.sha256, state?.sha256]);
 });
 
@@ -81,14 +84,14 @@ test("quolite restore overwrites a database and its -wal and -shm files only wit
   const tempDir = workspace();
   const output = join(tempDir, "out.db");
   writeFileSync(`${output}-wal`, "of another database");
-  expect(restore("node", "-o", output, url)).toMatchObject({
+  expect(restore(anyRuntime, "-o", output, url)).toMatchObject({
     status: 1,
     stderr: `fatal: ${output}-wal exists; -force replaces it\n`,
   });
   symlinkSync("missing", `${output}-shm`);
-  expect(restore("node", "-force", "-o", output, url).status).toBe(0);
+  expect(restore(anyRuntime, "-force", "-o", output, url).status).toBe(0);
   expect(readdirSync(tempDir)).toEqual(["out.db"]);
-  expect(restore("node", "-o", join(tempDir, "none/out.db"), url)).toMatchObject({
+  expect(restore(anyRuntime, "-o", join(tempDir, "none/out.db"), url)).toMatchObject({
     status: 1,
     stderr: `fatal: there is no directory ${tempDir}/none\n`,
   });
@@ -100,7 +103,7 @@ test("quolite restore keeps the write-ahead log of a database that it can't repl
   // A directory makes the rename fail, as an open file does on Windows.
   mkdirSync(output);
   writeFileSync(`${output}-wal`, "the newest commits");
-  const { status, stderr } = restore("node", "-force", "-o", output, url);
+  const { status, stderr } = restore(anyRuntime, "-force", "-o", output, url);
   expect([status, stderr]).toEqual([1, expect.stringContaining("rename")]);
   expect(readdirSync(tempDir)).toEqual(["out.db", "out.db-wal"]);
   expect(readFileSync(`${output}-wal`, "utf8")).toBe("the newest commits");
@@ -108,13 +111,13 @@ test("quolite restore keeps the write-ahead log of a database that it can't repl
 
 test("quolite restore refuses to replace the database of a running node", async () => {
   const dir = join(workspace(), "data");
-  const server = await startNode("node", dir);
+  const server = await startNode(anyRuntime, dir);
   const output = join(dir, "db.sqlite");
-  const { status, stderr } = restore("node", "-force", "-o", output, url);
+  const { status, stderr } = restore(anyRuntime, "-force", "-o", output, url);
   expect([status, stderr]).toEqual([1, expect.stringContaining(`${output} belongs to a running node`)]);
-  expect(restore("node", "-o", join(dir, "other.db"), url).status).toBe(0);
+  expect(restore(anyRuntime, "-o", join(dir, "other.db"), url).status).toBe(0);
   await server.end("SIGKILL");
-  expect(restore("node", "-force", "-o", output, url).status).toBe(0);
+  expect(restore(anyRuntime, "-force", "-o", output, url).status).toBe(0);
 });
 
 test("quolite restore -if-db-not-exists leaves an existing file alone, without opening the replica", () => {
@@ -158,18 +161,21 @@ test("quolite restore leaves no file behind if the replica is damaged or missing
   const file = readFileSync(join(replicas, name, "ltx/9", `0000000000000001-${newest}.ltx`));
   file.writeUInt8(file.readUInt8(300) ^ 1, 300);
   writeFileSync(join(level, `0000000000000001-${newest}.ltx`), file);
-  const damaged = restore("node", "-o", join(tempDir, "out.db"), `file://${tempDir}/replica`);
+  const damaged = restore(anyRuntime, "-o", join(tempDir, "out.db"), `file://${tempDir}/replica`);
   expect(damaged).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/: the file ltx\/9\/.* has a /),
   });
-  const missing = restore("node", "-o", join(tempDir, "out.db"), `file://${tempDir}/none`);
+  const missing = restore(anyRuntime, "-o", join(tempDir, "out.db"), `file://${tempDir}/none`);
   expect(missing).toMatchObject({
     status: 1,
     stderr: `fatal: file://${tempDir}/none: no LTX files were found\n`,
   });
-  expect(restore("node", "-verify", `file://${tempDir}/replica`)).toMatchObject({ status: 1, stderr: damaged.stderr });
-  expect(restore("node", "-verify", `file://${tempDir}/none`)).toMatchObject({ status: 1, stderr: missing.stderr });
+  expect(restore(anyRuntime, "-verify", `file://${tempDir}/replica`)).toMatchObject({
+    status: 1,
+    stderr: damaged.stderr,
+  });
+  expect(restore(anyRuntime, "-verify", `file://${tempDir}/none`)).toMatchObject({ status: 1, stderr: missing.stderr });
   expect(readdirSync(tempDir)).toEqual(["replica"]);
 });
 
@@ -192,7 +198,7 @@ test("quolite restore -verify checks the named databases in backups and replicas
   const server = await startNode("bun", undefined, ["-auto-backup", plan, "-replicate", replica]);
   vi.stubEnv("TMPDIR", scratch);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const verify = (source: string) => restore("node", "-verify", source);
+  const verify = (source: string) => restore(anyRuntime, "-verify", source);
   expect(verify(plan)).toMatchObject({ status: 1, stderr: expect.stringContaining("there is no such backup") });
   for (const database of ["acme", "zeta"]) {
     expect((await fetch(`${server.url}/databases/${database}`, { method: "POST" })).ok).toBe(true);
@@ -262,19 +268,19 @@ test("after the loss of all nodes, a new cluster restores every shipped write an
   for (const path of ltxFiles(join(tempDir, "replica"))) utimesSync(path, past, past);
   const second = await startNode("bun", join(tempDir, "second"), [...shipping, "-restore-from", replica]);
   await post(second.url, "/db/execute", ["INSERT INTO t VALUES (2)"]);
-  const { stdout: before } = restore("node", "-list", replica);
+  const { stdout: before } = restore(anyRuntime, "-list", replica);
   await second.end("SIGTERM");
   const output = join(tempDir, "out.db");
-  expect(restore("node", "-o", output, replica).status).toBe(0);
+  expect(restore(anyRuntime, "-o", output, replica).status).toBe(0);
   const database = new DatabaseSync(output);
   expect(database.prepare("SELECT group_concat(a) AS all_rows FROM t").get()).toEqual({ all_rows: "1,2" });
   database.close();
-  expect(restore("node", "-list", replica).stdout).toContain(before.trimEnd().split("\n").at(1));
+  expect(restore(anyRuntime, "-list", replica).stdout).toContain(before.trimEnd().split("\n").at(1));
   // The new cluster has shipped its changes alone, and not the whole database.
   expect(readdirSync(join(tempDir, "replica/ltx/9"))).toHaveLength(1);
 });
 
-test("three new nodes with -restore-from bootstrap one cluster from a replica", async () => {
+variant("three new nodes with -restore-from bootstrap one cluster from a replica", async () => {
   const cluster = await idleCluster(threeNodes, ["-restore-from", url]);
   const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
   await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));

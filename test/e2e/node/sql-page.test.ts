@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/web/client.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/sql.md"), "utf8");
 
@@ -23,7 +24,7 @@ test("what docs/sql.md lists as missing fails with the error that it names", asy
 });
 
 test.each([[[]], [["-fk"]]])("with the flags %j, foreign keys are enforced as docs/sql.md says", async (flags) => {
-  const { url } = await startNode("node", join(workspace(), "data"), flags);
+  const { url } = await startNode(anyRuntime, join(workspace(), "data"), flags);
   const [orphan, refusal] = ["INSERT INTO child VALUES(1)", "FOREIGN KEY constraint failed"];
   const schema = "CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(id REFERENCES parent)";
   const db = await open({ url, schema });

@@ -7,6 +7,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
 import type { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { restore } from "./restore-command.ts";
 
 const endless = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT max(n) FROM c";
@@ -87,7 +88,7 @@ test("in an overlapping deployment, a new node without writes restores the old n
   expect(next.output).not.toContain("without the last changes");
 });
 
-test("a new node lets an open transaction end before it restores the old node's last writes", async () => {
+variant("a new node lets an open transaction end before it restores the old node's last writes", async () => {
   const { owner, flags } = await startOwner();
   const next = await startNode("bun", undefined, flags);
   const execute = async (baton: string | null, sql: string) => {
@@ -107,7 +108,7 @@ test("a new node lets an open transaction end before it restores the old node's 
   await eventually(async () => expect(await post(next.url, "/db/query", ["SELECT a FROM t"])).toContain("late-row"));
 });
 
-test("a write that is queued while a new node restores again is applied to the restored data", async () => {
+variant("a write that is queued while a new node restores again is applied to the restored data", async () => {
   const { owner, flags } = await startOwner();
   const next = await startNode("bun", undefined, flags);
   const rows = () => post(next.url, "/db/query", ["SELECT a FROM t"]);
@@ -148,26 +149,29 @@ test("a second node can't ship to a replica whose owner is running, and exits wi
   expect([has("owner-row"), has("drill-row")]).toEqual([true, false]);
 });
 
-test("a write through a proxy waits for the successor of the very first node, which had no -restore-from", async () => {
-  const { owner, flags } = await startOwner();
-  let target: string | null = owner.url;
-  const refused = Promise.withResolvers<void>();
-  const proxy: typeof fetch = async (url, init) => {
-    if (target !== null) return fetch(String(url).replace(owner.url, target), init);
-    refused.resolve();
-    return new Response("<h1>Bad Gateway</h1>", { status: 502 });
-  };
-  const db = await open({ url: owner.url, fetch: proxy });
-  onTestFinished(() => db.close());
-  await db.execute("INSERT INTO t VALUES ('before')");
-  target = null;
-  await Promise.all([owner.end("SIGTERM"), later(ticketMs + 50)]);
-  const write = db.execute("INSERT INTO t VALUES ('meanwhile')");
-  await refused.promise;
-  target = (await startNode("bun", undefined, flags)).url;
-  await write;
-  expect(await db.query("SELECT a FROM t")).toEqual([{ a: "first-row" }, { a: "before" }, { a: "meanwhile" }]);
-});
+variant(
+  "a write through a proxy waits for the successor of the very first node, which had no -restore-from",
+  async () => {
+    const { owner, flags } = await startOwner();
+    let target: string | null = owner.url;
+    const refused = Promise.withResolvers<void>();
+    const proxy: typeof fetch = async (url, init) => {
+      if (target !== null) return fetch(String(url).replace(owner.url, target), init);
+      refused.resolve();
+      return new Response("<h1>Bad Gateway</h1>", { status: 502 });
+    };
+    const db = await open({ url: owner.url, fetch: proxy });
+    onTestFinished(() => db.close());
+    await db.execute("INSERT INTO t VALUES ('before')");
+    target = null;
+    await Promise.all([owner.end("SIGTERM"), later(ticketMs + 50)]);
+    const write = db.execute("INSERT INTO t VALUES ('meanwhile')");
+    await refused.promise;
+    target = (await startNode("bun", undefined, flags)).url;
+    await write;
+    expect(await db.query("SELECT a FROM t")).toEqual([{ a: "first-row" }, { a: "before" }, { a: "meanwhile" }]);
+  },
+);
 
 test("the calls of an embedded database wait while it restores again", async () => {
   const { owner, replica } = await startOwner();

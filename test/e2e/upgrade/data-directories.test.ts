@@ -11,7 +11,8 @@ import { open } from "../../support/packaged-library.ts";
 import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { releaseCommits } from "./releases.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
+import { lastVersion, releaseCommits } from "./releases.ts";
 import { savedDirs, unpack } from "./saved-directories.ts";
 
 const texts = z.record(z.string(), z.string());
@@ -172,7 +173,11 @@ async function member(id: string, runtime: RuntimeName, tempDir: string, http?: 
 }
 
 describe.each(readdirSync(savedDirs))("data directories written by release %s", (release) => {
-  test.each(["stopped", "killed"].flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
+  // CI opens a killed node of every release, which has both a checkpoint and a log.
+  const isLast = release === releaseCommits[lastVersion];
+  const testOfLast = isLast ? test : variant;
+  const singleNodes = isLast ? ["killed", "stopped"] : firstInCi(["killed", "stopped"]);
+  test.each(singleNodes.flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
     "a single node's data directory from an earlier release (%s) opens with all its data, on %s",
     async (id, runtime) => {
       const tempDir = workspace();
@@ -256,22 +261,27 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     });
   }
 
-  test("a three-node cluster from an earlier release, whose leader was killed, restarts with all its data", async () => {
-    const tempDir = workspace();
-    const nodes: MemberProcess[] = [];
-    for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {
-      unpack(release, id, tempDir);
-      nodes.push(await member(id, "node", tempDir, http));
-    }
-    await Promise.all(nodes.map((node) => node.start()));
-    const [first] = nodes;
-    if (first === undefined) throw new Error("a cluster has a first member");
-    await expectWhole(first, release, "cluster");
-    for (const node of nodes) {
-      await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM item", "?level=none")).toBe(221));
-      expect((await query(node, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
-    }
-  });
+  testOfLast(
+    "a three-node cluster from an earlier release, whose leader was killed, restarts with all its data",
+    async () => {
+      const tempDir = workspace();
+      const nodes: MemberProcess[] = [];
+      for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {
+        unpack(release, id, tempDir);
+        nodes.push(await member(id, "node", tempDir, http));
+      }
+      await Promise.all(nodes.map((node) => node.start()));
+      const [first] = nodes;
+      if (first === undefined) throw new Error("a cluster has a first member");
+      await expectWhole(first, release, "cluster");
+      for (const node of nodes) {
+        await eventually(async () =>
+          expect(await numberOf(node, "SELECT count(*) FROM item", "?level=none")).toBe(221),
+        );
+        expect((await query(node, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
+      }
+    },
+  );
 });
 
 test("a 0.3.0 data directory without its idempotency record file rebuilds the records from the log, and repeats no write", async () => {

@@ -14,6 +14,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
+import { variant } from "../../support/variants.ts";
 
 /** Limit for a machine that is busy with other things. */
 const startTimeoutMs = 120_000;
@@ -57,7 +58,7 @@ test("named databases need all nodes to be upgraded, and afterwards an old relea
   }
 });
 
-test("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't join or start", async (context) => {
+variant("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't join or start", async (context) => {
   const checkout = await tokenlessCheckoutFor(context);
   const pem = (name: string) => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
   const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];

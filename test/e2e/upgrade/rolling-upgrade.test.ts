@@ -14,6 +14,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
+import { variant } from "../../support/variants.ts";
 import { fileOf, fileWithNull, plants } from "../node/application-files.ts";
 import { startTimeoutMs, upgrade, upgradeUnderLoad } from "./upgrade-under-load.ts";
 
@@ -53,7 +54,7 @@ test("/activity and /statements report a member of an old release as unsupported
     expect(JSON.parse((await ask(node, path)).text).nodes).toMatchObject([{ status: "unsupported" }, { status: "ok" }]);
 });
 
-test("in a mixed-version cluster, libSQL clients can write once the leader is upgraded", async (context) => {
+variant("in a mixed-version cluster, libSQL clients can write once the leader is upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await firstCheckoutFor(context);
@@ -70,7 +71,7 @@ test("in a mixed-version cluster, libSQL clients can write once the leader is up
   expect(await numberOf(oldNode, "SELECT count(*) FROM t")).toBe(0);
 });
 
-test("leases are refused until all members are upgraded from 0.1.0", async (context) => {
+variant("leases are refused until all members are upgraded from 0.1.0", async (context) => {
   const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await leaselessCheckoutFor(context);
