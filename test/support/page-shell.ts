@@ -8,9 +8,6 @@ import { commandFor } from "./server-process.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-/** The shell function `admin`, which one page defines and several use. */
-export const [adminFunction = ""] = /^admin\(\).*/m.exec(readFileSync(join(root, "docs/clustering.md"), "utf8")) ?? [];
-
 /** A shell that runs one block of commands after another, with this checkout as `quolite`. Its children end with the test. */
 export class PageShell {
   readonly #process: ChildProcess;

@@ -3,7 +3,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { commandFor } from "../../support/server-process.ts";
 
-test("the commands of docs/clustering.md and docs/backup.md replace a node of a secured cluster, and restore a backup", async () => {
+test("the commands of docs/clustering.md and docs/backup.md replace and restart nodes of a secured cluster, and restore a backup", async () => {
   const page = await commandsOf("docs/clustering.md");
   const [start = "", list = ""] = page.under("Joining nodes one by one");
   const shell = new PageShell(workspace());
@@ -25,14 +25,17 @@ test("the commands of docs/clustering.md and docs/backup.md replace a node of a 
   expect(await notes()).toContain('"values":[[0]]');
 
   // The page says how its commands change for a cluster with a key.
-  const [backup = "", load = ""] = (await commandsOf("docs/backup.md", page))
-    .under("Manual backups")
-    .map((block) => block.replace(/curl( -\S+)+ /, "admin https://"));
-  await shell.run(backup);
+  const blocks = (await commandsOf("docs/backup.md", page)).under("Manual backups");
+  const [backup = "", load = "", definition = ""] = blocks.map((block) =>
+    block.replace(/^curl( -\S+)+ /, "admin https://"),
+  );
+  await shell.run(`unset -f admin\n${definition}${backup}`);
   await admin(4001, "/db/execute", `-d '["DROP TABLE notes"]'`);
   expect(await notes()).toContain("no such table");
   await shell.run(load);
   expect(await notes()).toContain('"values":[[0]]');
+
+  expect(await run("A rolling restart")).toMatch(/\[\+\]sync ok.*"v\d+\.\d+\.\d+"/s);
 
   await run("Removing a node");
   expect((await admin(4001, "/nodes")).match(/"reachable":/g)).toHaveLength(2);

@@ -8,7 +8,6 @@ import { expect } from "vitest";
 import { type Answer, ask, eventually, idleCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { adminToken, clusterKey } from "../../support/cluster-key.ts";
 import type { ClusterProcess, MemberProcess } from "../../support/cluster-process.ts";
-import { adminFunction } from "../../support/page-shell.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
 
@@ -143,7 +142,7 @@ export class ProductionCluster {
       .replaceAll("s3://backups/prod", `file://${this.replicaDir}`)
       .replace(/ data$/gm, ` ${node.dir}`);
     const program = commandFor("bun", "src/runtime/bun/main.ts").join(" ");
-    const script = `quolite() { ${program} "$@"; }\n${adminFunction}\n${local}`;
+    const script = `quolite() { ${program} "$@"; }\n${blockWith("admin() {")}${local}`;
     return (await promisify(execFile)("sh", ["-ec", script], { cwd: this.cluster.tempDir })).stdout;
   }
 

@@ -2,7 +2,7 @@ import { get } from "node:https";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { adminFunction, commandsOf, PageShell } from "../../support/page-shell.ts";
+import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { commandFor } from "../../support/server-process.ts";
 
 const isReady = (port: number): Promise<boolean> =>
@@ -40,7 +40,6 @@ test("the first commands of docs/security.md secure three nodes, and create, use
   await expect.poll(() => shell.output).toContain("the shell also needs a token in QUOLITE_TOKEN");
   expect(shell.output).not.toMatch(/ql[kan]_/);
 
-  await shell.run(adminFunction);
   const [tokens = ""] = under("Tokens");
   expect(await shell.run(local(tokens))).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
 
@@ -55,7 +54,7 @@ test("the first commands of docs/security.md secure three nodes, and create, use
   ]);
 });
 
-test("the commands of docs/security.md make a cluster with users and certificates, which can be upgraded", async () => {
+test("the commands of docs/security.md make a cluster with users and certificates", async () => {
   const page = await commandsOf("docs/security.md");
   const { under, port } = page;
   const blocks = under("Using your own users and certificates");
@@ -83,6 +82,4 @@ test("the commands of docs/security.md make a cluster with users and certificate
 
   const scrape = `curl -s --cacert secrets/ca.pem -u "prometheus:$(cat secrets/prometheus-password)"`;
   expect(await shell.run(`${scrape} https://localhost:${port(4003)}/metrics`)).toContain("quolite_raft_leader_known 1");
-  const upgrade = (await commandsOf("docs/clustering.md", page)).blocks.find((block) => block.includes("readyz?sync"));
-  expect(await shell.run(upgrade ?? "")).toMatch(/\[\+\]sync ok.*"v\d+\.\d+\.\d+"/s);
 });
