@@ -23,7 +23,7 @@ const features = "what features cost";
 /** The tables of the page for users. */
 export const userTables: readonly { readonly head: readonly string[]; readonly choices: readonly Choice[] }[] = [
   {
-    head: ["eight requests a second", "quolite", "rqlite"],
+    head: ["eight requests a second", "quolite", "rqlite", "quolite is"],
     choices: [
       quietReads,
       quietUpdates,
@@ -33,7 +33,7 @@ export const userTables: readonly { readonly head: readonly string[]; readonly c
     ],
   },
   {
-    head: ["load, scans and restarts", "quolite", "rqlite"],
+    head: ["load, scans and restarts", "quolite", "rqlite", "quolite is"],
     choices: [
       inserts,
       clusterInserts,
@@ -47,7 +47,7 @@ export const userTables: readonly { readonly head: readonly string[]; readonly c
     ],
   },
   {
-    head: [features, "with the feature", "baseline"],
+    head: [features, "with the feature", "baseline", "the feature is"],
     choices: [
       [features, "inserts with a change stream, against none"],
       [
@@ -104,30 +104,60 @@ export function merged(figures: string, report: string): string {
   return [report, ...earlier].join("\n\n");
 }
 
-/** Returns the last two columns of those chosen rows that have been measured. */
-function select(figures: string, choices: readonly Choice[]): readonly { cells: string[]; conditions: string }[] {
+/** Compares two figures of one unit, such as "3.1 ms" and "1.96 ms", in words. */
+function comparisonOf(ours: string, theirs: string): string {
+  const numberOf = (figure: string): number => Number.parseFloat(figure.replaceAll(",", ""));
+  const ratio = numberOf(ours) / numberOf(theirs);
+  const factor = Math.max(ratio, 1 / ratio).toFixed(1);
+  if (factor === "1.0") return "about the same";
+  if (ours.endsWith(" MB")) return `${factor}× ${ratio > 1 ? "larger" : "smaller"}`;
+  const isFaster = ours.endsWith("/s") ? ratio > 1 : ratio < 1;
+  return `${factor}× ${isFaster ? "faster" : "slower"}`;
+}
+
+interface ChosenRow {
+  /** The label, and the two medians. */
+  readonly cells: readonly string[];
+  readonly verdict: string;
+  readonly runsDisagree: boolean;
+  /** The commit and the machine, as a sentence. */
+  readonly setup: string;
+}
+
+/** Compares the last two columns of those chosen rows that have been measured. */
+function select(figures: string, choices: readonly Choice[]): readonly ChosenRow[] {
   const reports = reportsOf(figures);
   return choices.flatMap(([title, name, label = name]) => {
     const found = find(reports, title, name);
-    return found === null ? [] : { cells: [label, ...cellsOf(found.row).slice(-2)], conditions: found.conditions };
+    if (found === null) return [];
+    const [withRatio = "", theirs = ""] = cellsOf(found.row).slice(-2);
+    const ours = withRatio.replace(/ \(.*/, "");
+    const commit = /(?<=Commit: )[^,]*/.exec(found.conditions)?.[0];
+    const machine = /(?<=Machine: ).*/.exec(found.conditions)?.[0];
+    return {
+      cells: [label, ours, theirs],
+      verdict: comparisonOf(ours, theirs),
+      runsDisagree: withRatio.includes(disagreementMark),
+      setup: `Commit ${commit} was measured on ${machine}.`,
+    };
   });
 }
 
-/** Returns the tables of the page for users, each with the commits that its rows come from, and then the machines. */
+/** Returns the tables of the page for users, and then their setups. If there are several, each row has its setup's number. */
 export function selectionOf(figures: string): string {
   const tables = userTables
     .map(({ head, choices }) => ({ head, rows: select(figures, choices) }))
     .filter(({ rows }) => rows.length > 0);
-  const distinct = (rows: readonly { conditions: string }[], pattern: RegExp): string =>
-    [...new Set(rows.map(({ conditions }) => pattern.exec(conditions)?.[0]))].join("; ");
-  const texts = tables.map(({ head: [title, ...names], rows }) =>
-    markdown(
-      [`${title} (${distinct(rows, /(?<=Commit: )[^,]*/)})`, ...names],
-      rows.map(({ cells }) => cells),
-    ),
-  );
-  const allRows = tables.flatMap(({ rows }) => rows);
-  return [...texts, `Machine: ${distinct(allRows, /(?<=Machine: ).*/)}.`].join("\n\n");
+  const setups = [...new Set(tables.flatMap(({ rows }) => rows.map(({ setup }) => setup)))];
+  const isMixed = setups.length > 1;
+  const lineOf = ({ cells, verdict, runsDisagree, setup }: ChosenRow): readonly string[] => [
+    ...cells,
+    runsDisagree ? `${verdict} (varies)` : verdict,
+    ...(isMixed ? [`${setups.indexOf(setup) + 1}`] : []),
+  ];
+  const texts = tables.map(({ head, rows }) => markdown(isMixed ? [...head, "setup"] : head, rows.map(lineOf)));
+  const legend = isMixed ? setups.map((setup, index) => `- Setup ${index + 1}: ${setup}`) : setups;
+  return [...texts, legend.join("\n")].join("\n\n");
 }
 
 /** The rows that the README repeats if the runs agree on them. */
@@ -140,25 +170,11 @@ export const readmeChoices: readonly Choice[] = [
   ),
 ];
 
-/** Compares two figures of one unit, such as "3.1 ms" and "1.96 ms", in words. */
-function comparisonOf(ours: string, theirs: string): string {
-  const numberOf = (figure: string): number => Number.parseFloat(figure.replaceAll(",", ""));
-  const ratio = numberOf(ours) / numberOf(theirs);
-  const factor = Math.max(ratio, 1 / ratio).toFixed(1);
-  if (factor === "1.0") return "about the same";
-  if (ours.endsWith(" MB")) return `${factor}× ${ratio > 1 ? "larger" : "smaller"}`;
-  const isFaster = ours.endsWith("/s") ? ratio > 1 : ratio < 1;
-  return `${factor}× ${isFaster ? "faster" : "slower"}`;
-}
-
-/** Returns the README's table, which leaves the ranges to the other pages. */
+/** Returns the README's table. */
 export function summaryOf(figures: string): string {
   const rows = select(figures, readmeChoices)
-    .filter(({ cells }) => !cells.join().includes(disagreementMark))
-    .map(({ cells: [label = "", withRatio = "", theirs = ""] }) => {
-      const ours = withRatio.replace(/ \(.*/, "");
-      return [label, ours, theirs, comparisonOf(ours, theirs)];
-    });
+    .filter(({ runsDisagree }) => !runsDisagree)
+    .map(({ cells, verdict }) => [...cells, verdict]);
   return markdown(["measurement", "quolite (single executable)", "rqlite", "quolite is"], rows);
 }
 

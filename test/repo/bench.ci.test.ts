@@ -87,14 +87,25 @@ describe("figures", () => {
       expect(merged(merged(old, partial), last)).toBe(`${last}\n\n${partial}`);
     });
 
-    test("gives users the measured rows only, with every commit that they come from", () => {
-      expect(selectionOf(merged(old, partial)).split("\n")).toEqual([
-        "| load, scans and restarts (new; old) | quolite | rqlite |",
-        "|---|---:|---:|",
-        "| inserts, 64 clients | 3/s | 1/s |",
-        "| full scan with a filter | 5 ms | 4 ms |",
+    test("gives users the measured rows only, each with its commit and machine", () => {
+      expect(selectionOf(merged(old, partial.replace("small", "large"))).split("\n")).toEqual([
+        "| load, scans and restarts | quolite | rqlite | quolite is | setup |",
+        "|---|---:|---:|---:|---:|",
+        "| inserts, 64 clients | 3/s | 1/s | 3.0× faster | 1 |",
+        "| full scan with a filter | 5 ms | 4 ms | 1.3× slower | 2 |",
         "",
-        "Machine: small.",
+        "- Setup 1: Commit new was measured on large.",
+        "- Setup 2: Commit old was measured on small.",
+      ]);
+    });
+
+    test("names a single setup once, and tells users if the runs disagree", () => {
+      expect(selectionOf(partial.replace("3/s", "3/s (3.0×†, 2.0–4.0)")).split("\n")).toEqual([
+        "| load, scans and restarts | quolite | rqlite | quolite is |",
+        "|---|---:|---:|---:|",
+        "| inserts, 64 clients | 3/s | 1/s | 3.0× faster (varies) |",
+        "",
+        "Commit new was measured on small.",
       ]);
     });
   });
