@@ -63,8 +63,7 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
 /** Returns whether a comment such as `-- Down:` only heads other comments, which describe how to undo the step. */
 function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[]): boolean {
   const up = ups.findLast((one) => one.start < start);
-  // The down section comes first in this file.
-  if (up === undefined && ups.length > 0) return false;
+  const isInHeader = onlyPreamble.test(codeOf(sql.slice(up?.end ?? 0, start)));
   const remarks = sql
     .slice(start, tokenAt(sql, end)?.start)
     .split(/[:\n]/)
@@ -72,7 +71,13 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
     .map((line) => line.replace(/^\W+/, ""));
   const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
   const code = codeOf(sql.slice(end));
-  const areBare = [up?.text ?? "", text].every((one) => plainWords.bare.test(one));
+  const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
+  const isDescribed = remarks.some((line) => line !== "");
+  // No part of a file that only adds can undo another.
+  if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
+  // The down section comes first in this file, unless it is a description without SQL.
+  if (up === undefined && ups[0] !== undefined)
+    return !plainWords.down.test(text) && codeOf(sql.slice(end, ups[0].start)) === "";
   // A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself.
   const describesRemoval =
     plainWords.down.test(text) &&
@@ -81,8 +86,7 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   // These may be the markers of an empty step, and skipping with a warning keeps the data.
   if (rowRemoval.test(code) && (areBare || describesRemoval)) return false;
   // As a marker, a comment in the header would leave nothing of the step.
-  const isInHeader = onlyPreamble.test(codeOf(sql.slice(up?.end ?? 0, start)));
-  if (isInHeader) return quotesSql || (text.includes(":") && remarks.some((line) => line !== ""));
+  if (isInHeader) return quotesSql || (text.includes(":") && isDescribed);
   return quotesSql && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
 }
 

@@ -73,6 +73,7 @@ test.each([
   ["-- +goose Up\n-- +goose ENVSUB ON\nSELECT '$.a';\n-- +goose ENVSUB OFF\nSELECT '$A'", "select x ; select x"],
   ["-- +goose Up\nSELECT 1;\n-- +goose Down\n-- +goose ENVSUB ON\nSELECT $A", "select 1 ;"],
   ["# --- !Ups\nBEGIN SELECT 1;; END;", "begin select 1 ; end ;"],
+  ["-- Down\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up\nSELECT 1", "select 1"],
 ])("%j runs as %j", (file, code) => {
   const { sql, refusal } = upSection(file);
   expect([codeOf(sql), refusal]).toEqual([code, null]);
@@ -99,6 +100,8 @@ test.each([
   ["-- Up\nCREATE TABLE a(x);\n-- Down we go\nDROP TABLE a", "may undo"],
   ["-- Up\nCREATE TABLE a(x);\n-- Rollback\nDROP TABLE b", "may undo"],
   ["-- Up\nSELECT 1;\n-- Down\nSELECT 2;\n-- up: had added a\nDROP TABLE a", "may undo"],
+  ["-- Down: bring it back\nCREATE TABLE a(x);\n-- Up: tidy\nDROP TABLE a", "may undo"],
+  ["-- Up: nothing\n-- Down\n-- Start over.\nUPDATE a SET x = 0", "may undo"],
 ])("%j is refused", (file, reason) => {
   expect(upSection(file).refusal).toContain(reason);
 });
@@ -137,6 +140,10 @@ test.each([
   "-- Up\nCREATE TABLE a(x);\n-- Down:\n-- DROP TABLE a;\nCREATE TABLE b(x);\n-- Down:\n-- DROP TABLE b;",
   "-- Up\nPRAGMA foreign_keys=ON; BEGIN;\n-- Down:\n-- DROP INDEX i;\nUPDATE a SET x = 1; CREATE INDEX i ON a(x); END",
   "-- Up:\n-- Down:\n-- DROP TABLE a;\nDROP TABLE IF EXISTS a; CREATE TABLE a(x)",
+  "-- Up: add\n-- Down\n-- Just remove the table again.\nCREATE TABLE a(x)",
+  "-- Down: reset x\n-- Up: fill x\nUPDATE a SET x = 1",
+  "-- Down: drop both\nCREATE TABLE a(x);\n-- Up: also an index\nCREATE INDEX i ON a(x)",
+  "-- Down:\n-- DROP TABLE a;\nCREATE TABLE a(x);\n-- Up: also a row\nINSERT INTO a VALUES(1)",
 ])("%j only has a note about undoing, and runs whole", (sql) => {
   expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [] });
 });
