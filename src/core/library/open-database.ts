@@ -13,7 +13,7 @@ import {
   TransactionQueue,
 } from "../client/mod.ts";
 import { hostEnvironmentOf, parseCommandLine } from "../config/mod.ts";
-import type { RuntimePorts } from "../ports/mod.ts";
+import { type RuntimePorts, unlessAborted, withTimeLimit } from "../ports/mod.ts";
 import { RestartingNode } from "../server/mod.ts";
 import { NodeTransport } from "./node-transport.ts";
 import type { OpenOptions } from "./open-options.ts";
@@ -37,6 +37,8 @@ const memoryDirectory = "/dev/shm";
 const memoryDirectoryBytesMin = 256 * 1024 * 1024;
 /** The smallest log segments are enough for a log that is soon deleted. */
 const memoryOptions = { raftLogSegment: 1_048_576, readers: 1 };
+/** `close` doesn't wait for a slow thread, which keeps the directory locked. The next `open` waits this long for it. */
+const unlockMsMax = 30_000;
 
 /** Creates the `open` function of the published package. */
 export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, dirs: DirCalls, fetch: Fetch): Open {
@@ -107,6 +109,8 @@ async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOp
       const queue = (): TransactionQueue => new TransactionQueue(ports.timers, config.transactions);
       return {
         node,
+        awaitUnlock: () =>
+          withTimeLimit(ports.timers, unlockMsMax, (signal) => unlessAborted(signal, node.current.unlocked)),
         databaseOf: (used, chosen) =>
           new ClientDatabase(
             new NodeTransport(used, removeFiles, { ...ports, log }, chosen),

@@ -5,6 +5,8 @@ import type { DatabaseNode } from "./node-transport.ts";
 /** A running node, and a function that wraps it in a `Database`. */
 export interface Started {
   readonly node: DatabaseNode;
+  /** Settles once the stopped node has unlocked its data directory, or has taken too long to. */
+  awaitUnlock(): Promise<void>;
   databaseOf(node: DatabaseNode, consistency: Consistency): Database;
 }
 
@@ -43,7 +45,12 @@ export async function openShared(
 function sharedDir(flags: string, starting: Promise<Started>, forget: () => void): SharedDir {
   let users = 0;
   let isEnding = false;
-  const forgotten = starting.then(({ node }) => node.ended).then(forget, forget);
+  const forgotten = starting
+    .then(async ({ node, awaitUnlock }) => {
+      await node.ended;
+      if (isEnding) await awaitUnlock();
+    })
+    .then(forget, forget);
   return {
     flags,
     async share(consistency = linearizable) {
