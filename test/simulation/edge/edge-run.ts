@@ -32,8 +32,8 @@ export class EdgeRun {
   readonly #databaseBytes: number;
   /** Number of followers that get an entry over a slow link. */
   readonly #slowFollowers: number;
-  /** The entry that loaded a file, which changed every page, or 0. */
-  #loadIndex = 0;
+  /** The first entry of the last load or large write, which changed every page, or 0. */
+  #rewriteIndex = 0;
 
   constructor(sim: Simulation, inspector: Inspector) {
     this.#sim = sim;
@@ -155,6 +155,7 @@ export class EdgeRun {
   }
 
   #writeMuch(): Promise<void> {
+    this.#rewriteIndex = this.#cluster.safety.lastIndexOf(this.#cluster.leader.name) + 1;
     return checkTransfer(this.#cluster, this.#slowFollowers * this.#databaseBytes, () =>
       this.#cluster.write(rewrite(this.#rows)),
     );
@@ -188,8 +189,8 @@ export class EdgeRun {
     const neededBytes = file.length + this.#slowFollowers * (file.length + 2 * laterRows * rowBytes);
     return checkTransfer(cluster, neededBytes, async () => {
       const lastIndex = (): number => cluster.safety.lastIndexOf(cluster.leader.name);
-      this.#loadIndex = lastIndex() + 1;
-      const logged = cluster.until("the load is logged", () => lastIndex() >= this.#loadIndex);
+      this.#rewriteIndex = lastIndex() + 1;
+      const logged = cluster.until("the load is logged", () => lastIndex() >= this.#rewriteIndex);
       await Promise.all([
         cluster.post(cluster.follower, "/db/load?timeout=20s", file),
         logged.then(() => cluster.write(rewrite(laterRows))),
@@ -269,8 +270,8 @@ export class EdgeRun {
   async #return(changedBytes: number): Promise<void> {
     const cluster = this.#cluster;
     const { name } = cluster.device;
-    const predatesLoad = (cluster.checkpointIndexes.get(name) ?? 0) < this.#loadIndex;
-    const differingBytes = predatesLoad ? this.#databaseBytes : changedBytes + (cluster.logBytes.get(name) ?? 0);
+    const predatesRewrite = (cluster.checkpointIndexes.get(name) ?? 0) < this.#rewriteIndex;
+    const differingBytes = predatesRewrite ? this.#databaseBytes : changedBytes + (cluster.logBytes.get(name) ?? 0);
     // The new connection measures the link before it carries pages.
     const neededBytes = sampleBytes + differingBytes;
     await checkBytes(cluster, neededBytes, async () => cluster.device.start());
