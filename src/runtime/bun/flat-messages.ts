@@ -87,7 +87,7 @@ const results = record<PackedResults>({
 
 const runGroup = record<EngineMessage<"run-group">>({
   type: primitive(),
-  ticket: primitive(),
+  jobId: primitive(),
   term: primitive(),
   requests: record({
     heads: numbers(Float64Array),
@@ -100,7 +100,7 @@ const runGroup = record<EngineMessage<"run-group">>({
 
 const logged = record<EngineMessage<"logged">>({
   type: primitive(),
-  ticket: primitive(),
+  jobId: primitive(),
   term: primitive(),
   entries: record({
     first: primitive(),
@@ -115,7 +115,7 @@ const logged = record<EngineMessage<"logged">>({
 
 const executed = record<EngineMessage<"executed">>({
   type: primitive(),
-  ticket: primitive(),
+  jobId: primitive(),
   term: primitive(),
   lastIndex: primitive(),
   frames: list(entryFrames),
@@ -129,7 +129,7 @@ const executed = record<EngineMessage<"executed">>({
 
 const appendEntries = record<EngineMessage<"append-entries">>({
   type: primitive(),
-  ticket: primitive(),
+  jobId: primitive(),
   truncateFrom: primitive(),
   from: primitive(),
   bytes,
@@ -138,7 +138,7 @@ const appendEntries = record<EngineMessage<"append-entries">>({
 
 const appended = record<EngineMessage<"appended">>({
   type: primitive(),
-  ticket: primitive(),
+  jobId: primitive(),
   lastIndex: primitive(),
   lastTerm: primitive(),
   frames: list(entryFrames),

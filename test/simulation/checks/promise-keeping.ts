@@ -14,7 +14,7 @@ class Debts {
   readonly fresh = new Map<number, number>();
   /** Time of the last contact with the leader, by its own clock. */
   leaderHeardMs = Number.NEGATIVE_INFINITY;
-  /** The end of the log after the engine's work for a ticket. */
+  /** The end of the log after the engine's work for a job ID. */
   readonly ends = new Map<number, number>();
   /** The committed index when a node was to get its vote, by the node's ID. */
   readonly joins = new Map<string, number>();
@@ -113,7 +113,7 @@ export class PromiseKeeping {
         reads.set(event.request, event.index);
         break;
       case "executed":
-        if (event.ticket !== null) ends.set(event.ticket, event.lastIndex);
+        if (event.jobId !== null) ends.set(event.jobId, event.lastIndex);
         break;
       case "change":
         // A repeated request counts from the first one.
@@ -145,8 +145,8 @@ export class PromiseKeeping {
         reads.delete(effect.request);
         break;
       case "release": {
-        const end = ends.get(effect.ticket) ?? 0;
-        ends.delete(effect.ticket);
+        const end = ends.get(effect.jobId) ?? 0;
+        ends.delete(effect.jobId);
         if (end > node.commitIndex)
           this.#broken(
             "results leave after their entries are committed",

@@ -37,7 +37,7 @@ class NodeRecord {
   /** How often it has recovered its log. */
   recoveries = 0;
   members: readonly Member[] = [];
-  /** Hard states on their way to the disk, by ticket, and the one on the disk. */
+  /** Hard states on their way to the disk, by job ID, and the one on the disk. */
   readonly saves = new Map<number, HardState>();
   saved: HardState = { term: 0, votedFor: null };
 
@@ -211,8 +211,8 @@ export class RaftSafety {
     record.checkpointIndex = node.checkpointIndex;
     if (event.type === "recovered") this.#recovered(name, record, event);
     else if (event.type === "hard-state-saved") {
-      record.saved = record.saves.get(event.ticket) ?? record.saved;
-      record.saves.delete(event.ticket);
+      record.saved = record.saves.get(event.jobId) ?? record.saved;
+      record.saves.delete(event.jobId);
     }
     for (const effect of effects) {
       switch (effect.type) {
@@ -223,7 +223,7 @@ export class RaftSafety {
           record.members = effect.latest.configuration.members;
           break;
         case "save-hard-state":
-          record.saves.set(effect.ticket, { term: effect.term, votedFor: effect.votedFor });
+          record.saves.set(effect.jobId, { term: effect.term, votedFor: effect.votedFor });
           break;
         case "send":
         case "send-ahead":

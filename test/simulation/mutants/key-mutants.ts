@@ -28,7 +28,7 @@ export const keyMutants: readonly Mutant[] = [
     about: "a retry, which changes no page, is answered from a key that is not committed yet",
     file: "src/core/consensus/node/cluster-node.ts",
     from: "this.#log.executed(event);",
-    to: "this.#log.executed(event); if (event.ticket !== null && event.pagesIndex === null) this.#inFlight.settle(event.lastIndex, effects);",
+    to: "this.#log.executed(event); if (event.jobId !== null && event.pagesIndex === null) this.#inFlight.settle(event.lastIndex, effects);",
     where: { ...three, uses },
     seedsMax: 40,
   },

@@ -11,10 +11,10 @@ import type {
   Configuration,
   Epoch,
   HardState,
+  JobId,
   Message,
   RaftInput,
   RaftOutput,
-  Ticket,
 } from "../../../src/core/consensus/raft/mod.ts";
 import {
   appendTo,
@@ -117,7 +117,7 @@ export class ModelEngine {
     switch (work.type) {
       case "save-hard-state":
         this.#hardState = { term: work.term, votedFor: work.votedFor };
-        this.#report({ type: "hard-state-saved", ticket: work.ticket }, work.thenSend);
+        this.#report({ type: "hard-state-saved", jobId: work.jobId }, work.thenSend);
         break;
       case "append-own":
         assert(work.epoch === this.#epoch, "append-own names the epoch that it is for");
@@ -241,4 +241,4 @@ export class ModelEngine {
 
 /** Returns the name of a test's node: n1, n2, … */
 export const nameOf = (number: number): NodeId => `n${number}` as NodeId;
-export type { Ticket };
+export type { JobId };

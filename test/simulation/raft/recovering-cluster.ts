@@ -1,5 +1,5 @@
 import { assert, logIndex, Prng, present, term } from "../../../src/core/base/mod.ts";
-import { configuration, type Epoch, type Ticket } from "../../../src/core/consensus/raft/mod.ts";
+import { configuration, type Epoch, type JobId } from "../../../src/core/consensus/raft/mod.ts";
 import { nameOf } from "./model-engine.ts";
 import { chainAt } from "./model-log.ts";
 import { drawOptions } from "./network-faults.ts";
@@ -48,7 +48,7 @@ export class RecoveringCluster {
       const { engine } = node;
       const end = { index: logIndex(left.index), term: term(left.term) };
       const snapshot = { ...end, configuration: { index: end.index, configuration: forced.value } };
-      engine.push({ type: "save-hard-state", ticket: 1 as Ticket, term: end.term, votedFor: null, thenSend: [] });
+      engine.push({ type: "save-hard-state", jobId: 1 as JobId, term: end.term, votedFor: null, thenSend: [] });
       engine.push({ type: "restore", epoch: 0 as Epoch, snapshot, thenSend: [] });
       while (engine.work()) engine.sync();
       engine.crash(() => 0);

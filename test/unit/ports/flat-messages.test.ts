@@ -109,11 +109,11 @@ const synced = {
 };
 
 const smallMessage = fc.oneof(
-  messageOf("run-group", { ticket: scalar, term: scalar, requests }),
-  messageOf("logged", { ticket: scalar, term: scalar, entries, answers: empty }),
-  messageOf("executed", { ...synced, ticket: scalar, term: scalar, results, settings: nothing }),
-  messageOf("append-entries", { ticket: scalar, truncateFrom: scalar, from: scalar, bytes, images: empty }),
-  messageOf("appended", { ...synced, ticket: scalar, lastTerm: scalar, memberships: empty, settings: empty }),
+  messageOf("run-group", { jobId: scalar, term: scalar, requests }),
+  messageOf("logged", { jobId: scalar, term: scalar, entries, answers: empty }),
+  messageOf("executed", { ...synced, jobId: scalar, term: scalar, results, settings: nothing }),
+  messageOf("append-entries", { jobId: scalar, truncateFrom: scalar, from: scalar, bytes, images: empty }),
+  messageOf("appended", { ...synced, jobId: scalar, lastTerm: scalar, memberships: empty, settings: empty }),
 );
 
 /** Returns the plain objects in a value, at any depth. */

@@ -567,15 +567,15 @@ export class NodeHost implements RequestContext {
         this.#replication.fromEngine["snapshot-installed"](message);
       },
       recovered: (message) => this.#open(message),
-      "hard-state-saved": ({ ticket }) => this.dispatch({ type: "hard-state-saved", ticket }),
+      "hard-state-saved": ({ jobId }) => this.dispatch({ type: "hard-state-saved", jobId }),
       "commit-marked": () => {
         this.copy.saved();
         this.#record?.update();
       },
       executed: (message) => this.#executed(message),
-      "install-refused": ({ ticket, reason }) => {
-        this.#logged.refused(ticket);
-        this.dispatch({ type: "install-refused", ticket, reason });
+      "install-refused": ({ jobId, reason }) => {
+        this.#logged.refused(jobId);
+        this.dispatch({ type: "install-refused", jobId, reason });
       },
       "checkpoint-plan": ({ command }) => {
         this.store.checkpointCommand = command;
@@ -691,11 +691,11 @@ export class NodeHost implements RequestContext {
   }
 
   #executed(executed: Extract<FromEngine, { type: "executed" }>): void {
-    const { ticket, term, lastIndex, frames, answers, settings, rows, logBytes, results } = executed;
-    this.#replication.logged({ ticket, frames, answers, rows, settings: settings === null ? [] : [settings] });
-    if (ticket !== null) this.#logged.executed(ticket, results);
+    const { jobId, term, lastIndex, frames, answers, settings, rows, logBytes, results } = executed;
+    this.#replication.logged({ jobId, frames, answers, rows, settings: settings === null ? [] : [settings] });
+    if (jobId !== null) this.#logged.executed(jobId, results);
     const pagesIndex = frames[frames.length - 1]?.index ?? null;
-    this.dispatch({ type: "executed", ticket, term, lastIndex, pagesIndex, logBytes });
+    this.dispatch({ type: "executed", jobId, term, lastIndex, pagesIndex, logBytes });
   }
 
   // Effects of the node
@@ -743,7 +743,7 @@ export class NodeHost implements RequestContext {
         this.#replication.perform(effect);
         break;
       case "drop":
-        this.#logged.refused(effect.ticket);
+        this.#logged.refused(effect.jobId);
         break;
       case "install":
         this.#logged.install(effect);

@@ -9,8 +9,8 @@ export class CommittedEntries {
   readonly #toEngine: (message: ToEngine) => void;
   readonly #watchers = new Set<() => void>();
   readonly #reads = new Map<number, (batch: EntryBatch | null) => void>();
-  /** Negative, so as not to collide with the tickets of `EntrySender`. */
-  #lastTicket = 0;
+  /** Negative, so as not to collide with the job IDs of `EntrySender`. */
+  #lastJobId = 0;
 
   constructor(toEngine: (message: ToEngine) => void) {
     this.#toEngine = toEngine;
@@ -24,15 +24,15 @@ export class CommittedEntries {
   /** Reads at least one entry on the engine's thread. Resolves to null if the log no longer has the first. */
   read(from: LogIndex, through: LogIndex, bytesMax: number): Promise<EntryBatch | null> {
     return new Promise((resolve) => {
-      const ticket = --this.#lastTicket;
-      this.#reads.set(ticket, resolve);
-      this.#toEngine({ type: "read-entries", ticket, from, through, bytesMax });
+      const jobId = --this.#lastJobId;
+      this.#reads.set(jobId, resolve);
+      this.#toEngine({ type: "read-entries", jobId, from, through, bytesMax });
     });
   }
 
-  entriesRead(ticket: number, batch: EntryBatch | null): void {
-    this.#reads.get(ticket)?.(batch);
-    this.#reads.delete(ticket);
+  entriesRead(jobId: number, batch: EntryBatch | null): void {
+    this.#reads.get(jobId)?.(batch);
+    this.#reads.delete(jobId);
   }
 
   committed(): void {

@@ -16,7 +16,7 @@ type ReadEntries = Extract<ToEngine, { type: "read-entries" }>;
 /** Messages for one peer, in order. The first is waiting for its entries to be read. */
 interface Waiting {
   readonly to: NodeId;
-  readonly ticket: number;
+  readonly jobId: number;
   readonly messages: Message[];
 }
 
@@ -26,7 +26,7 @@ export class EntrySender {
   readonly #read: (request: ReadEntries) => void;
   readonly #cache: EntryCache;
   readonly #waiting = new Map<NodeId, Waiting>();
-  #lastTicket = 0;
+  #lastJobId = 0;
 
   /** `read` starts a disk read, whose result arrives at `entriesRead`. */
   constructor(
@@ -56,9 +56,9 @@ export class EntrySender {
     else if (waiting.messages.length < waitingMax) waiting.messages.push(message);
   }
 
-  /** Sends the message that waited for read `ticket`, or drops it if `batch` is null because the entries were compacted. */
-  entriesRead(ticket: number, batch: EntryBatch | null): void {
-    const waiting = [...this.#waiting.values()].find(({ ticket: other }) => other === ticket);
+  /** Sends the message that waited for read `jobId`, or drops it if `batch` is null because the entries were compacted. */
+  entriesRead(jobId: number, batch: EntryBatch | null): void {
+    const waiting = [...this.#waiting.values()].find(({ jobId: other }) => other === jobId);
     if (waiting === undefined) return;
     this.#waiting.delete(waiting.to);
     const [message, ...rest] = waiting.messages;
@@ -78,11 +78,11 @@ export class EntrySender {
       return;
     }
     const { first, bytes } = message.entries;
-    const ticket = ++this.#lastTicket;
-    this.#waiting.set(message.to, { to: message.to, ticket, messages: [message] });
+    const jobId = ++this.#lastJobId;
+    this.#waiting.set(message.to, { to: message.to, jobId, messages: [message] });
     const through = logIndex(first + bytes.length - 1);
     const isForOlderRelease = this.#network.releaseOf(message.to) === "older";
-    this.#read({ type: "read-entries", ticket, from: first, through, bytesMax: readBytesMax, isForOlderRelease });
+    this.#read({ type: "read-entries", jobId, from: first, through, bytesMax: readBytesMax, isForOlderRelease });
   }
 
   /** Sends the entries that were read, unless the log was changed since Raft made the message. */

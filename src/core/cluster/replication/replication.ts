@@ -108,7 +108,7 @@ interface ReplicationLimits {
 
 /** Data about entries that a job of the engine has appended. */
 interface LoggedEntries {
-  readonly ticket: number | null;
+  readonly jobId: number | null;
   readonly frames?: readonly EntryFrames[];
   readonly answers?: readonly EntryReplies[];
   readonly settings?: readonly SettingsEntry[];
@@ -136,33 +136,33 @@ export class Replication {
 
   /** Handlers for the engine thread's messages about replication. */
   readonly fromEngine = {
-    logged: ({ ticket, term, entries, answers }) => {
-      this.logged({ ticket, answers });
+    logged: ({ jobId, term, entries, answers }) => {
+      this.logged({ jobId, answers });
       this.#sender.appended(entries, term);
-      this.#host.dispatch({ type: "logged", ticket, first: entries.first, sizes: Array.from(entries.sizes) });
+      this.#host.dispatch({ type: "logged", jobId, first: entries.first, sizes: Array.from(entries.sizes) });
     },
-    appended: ({ ticket, frames, memberships, answers, settings, rows, logBytes }) => {
+    appended: ({ jobId, frames, memberships, answers, settings, rows, logBytes }) => {
       this.#learnClusterId(memberships);
-      this.logged({ ticket, frames, answers, settings, rows });
-      this.#host.dispatch({ type: "stored", ticket, pagesIndexes: frames.map(({ index }) => index), logBytes });
+      this.logged({ jobId, frames, answers, settings, rows });
+      this.#host.dispatch({ type: "stored", jobId, pagesIndexes: frames.map(({ index }) => index), logBytes });
     },
     "append-refused": ({ reason }) => this.#host.refused(`entries of the leader can't be stored: ${reason}`),
     "disk-full": ({ reason, isWaiting }) => this.disk.becameFull(reason, isWaiting),
     "log-erased": ({ isDone }) => this.eraser.answered(isDone),
     "disk-free": () => this.disk.becameFree(),
-    truncated: ({ ticket, lastIndex }) => {
-      this.logged({ ticket });
-      this.#host.dispatch({ type: "truncated", ticket, lastIndex });
+    truncated: ({ jobId, lastIndex }) => {
+      this.logged({ jobId });
+      this.#host.dispatch({ type: "truncated", jobId, lastIndex });
     },
     "log-compacted": (message) => this.#host.dispatch(message),
-    entries: ({ ticket, entries }) => (ticket < 0 ? this.committedEntries : this.#sender).entriesRead(ticket, entries),
-    "snapshot-described": ({ ticket, snapshot }) => this.snapshots.described(ticket, snapshot),
-    "snapshot-installed": ({ ticket, entryFrames, settings }) => {
-      this.logged({ ticket, frames: [entryFrames] });
+    entries: ({ jobId, entries }) => (jobId < 0 ? this.committedEntries : this.#sender).entriesRead(jobId, entries),
+    "snapshot-described": ({ jobId, snapshot }) => this.snapshots.described(jobId, snapshot),
+    "snapshot-installed": ({ jobId, entryFrames, settings }) => {
+      this.logged({ jobId, frames: [entryFrames] });
       this.#host.settings().restart(settings);
       this.committedLog.installed(entryFrames.index);
       this.rows.installed(entryFrames.index);
-      this.#host.dispatch({ type: "restored", ticket });
+      this.#host.dispatch({ type: "restored", jobId });
     },
   } satisfies Partial<MessageHandlers<FromEngine>>;
 
@@ -290,10 +290,10 @@ export class Replication {
   }
 
   /** Records entries that the engine has appended (see `UncommittedItems.logged`). */
-  logged({ ticket, frames = [], answers = [], settings = [], rows = [] }: LoggedEntries): void {
+  logged({ jobId, frames = [], answers = [], settings = [], rows = [] }: LoggedEntries): void {
     this.disk.downloadError = null;
     const { ahead } = this.#host.history();
-    ahead.logged(ticket, frames);
+    ahead.logged(jobId, frames);
     this.#host.recent().logged(ahead.valid(answers), ahead.valid(frames));
     this.#host.settings().logged(ahead.valid(settings));
     this.rows.logged(ahead.valid(rows));
@@ -306,8 +306,8 @@ export class Replication {
         host.toEngine(effect);
         break;
       case "append-configuration": {
-        const { type, ticket, term, configuration } = effect;
-        host.toEngine({ type, ticket, term, body: this.#membershipBody(configuration) });
+        const { type, jobId, term, configuration } = effect;
+        host.toEngine({ type, jobId, term, body: this.#membershipBody(configuration) });
         break;
       }
       case "send":
@@ -317,30 +317,30 @@ export class Replication {
         host.network.sendAhead(effect.message);
         break;
       case "store": {
-        const { ticket, truncateFrom, from } = effect;
-        if (truncateFrom !== null) this.#truncate(ticket, truncateFrom);
+        const { jobId, truncateFrom, from } = effect;
+        if (truncateFrom !== null) this.#truncate(jobId, truncateFrom);
         this.#sender.clearCache();
         const { bytes, images } = this.#receiver.takeBodies(effect.bodies);
-        host.toEngine({ type: "append-entries", ticket, truncateFrom, from, bytes, images }, [bytes.buffer]);
+        host.toEngine({ type: "append-entries", jobId, truncateFrom, from, bytes, images }, [bytes.buffer]);
         break;
       }
       case "truncate":
-        this.#truncate(effect.ticket, effect.from);
+        this.#truncate(effect.jobId, effect.from);
         this.#sender.clearCache();
-        host.toEngine({ type: "truncate-from", ticket: effect.ticket, from: effect.from });
+        host.toEngine({ type: "truncate-from", jobId: effect.jobId, from: effect.from });
         break;
       case "fetch-snapshot":
         this.#receiver.fetchSnapshot(effect.from, effect.snapshot);
         break;
       case "restore": {
-        const { ticket } = effect;
-        this.#truncate(ticket, effect.truncateFrom);
+        const { jobId } = effect;
+        this.#truncate(jobId, effect.truncateFrom);
         host.recent().skip(effect.snapshot.index);
         this.#sender.clearCache();
         const { shape: snapshot, image, receipts } = this.#receiver.takeSnapshot(effect.snapshot);
         host.recent().receipts.restore(receipts, snapshot.index, snapshot.index);
         if (snapshot.membership !== null) this.#learnClusterId([snapshot.membership]);
-        host.toEngine({ type: "install-snapshot", ticket, snapshot, image });
+        host.toEngine({ type: "install-snapshot", jobId, snapshot, image });
         break;
       }
       case "discard-snapshot":
@@ -359,8 +359,8 @@ export class Replication {
     return logIndex(Math.max(after, this.#host.settings().current.erasure ?? 0));
   }
 
-  #truncate(ticket: number, from: LogIndex): void {
-    this.#host.history().ahead.cut(ticket, from);
+  #truncate(jobId: number, from: LogIndex): void {
+    this.#host.history().ahead.cut(jobId, from);
     this.#host.recent().cut(from);
     this.rows.cut(from);
     this.#host.settings().cut(from);

@@ -171,12 +171,12 @@ export class SnapshotServer implements Snapshots {
 
   #describe(index: LogIndex, term: Term): Promise<SnapshotShape | null> {
     return new Promise((resolve) => {
-      const ticket = ++this.#lastId;
-      this.#describes.set(ticket, (shape) => {
+      const jobId = ++this.#lastId;
+      this.#describes.set(jobId, (shape) => {
         if (shape === null) this.#unreadable = index;
         resolve(shape?.term === term ? this.#withMembership(shape) : null);
       });
-      this.#host.toEngine({ type: "describe-snapshot", ticket, at: index });
+      this.#host.toEngine({ type: "describe-snapshot", jobId, at: index });
     });
   }
 
@@ -253,9 +253,9 @@ export class SnapshotServer implements Snapshots {
 
   // Replies from the worker threads
 
-  described(ticket: number, shape: SnapshotShape | null): void {
-    this.#describes.get(ticket)?.(shape);
-    this.#describes.delete(ticket);
+  described(jobId: number, shape: SnapshotShape | null): void {
+    this.#describes.get(jobId)?.(shape);
+    this.#describes.delete(jobId);
   }
 
   /** `pages` is null if the thread exited before it could reply. */

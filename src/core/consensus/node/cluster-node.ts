@@ -2,6 +2,7 @@ import { assert, type LogIndex, type RequestId, term } from "../../base/mod.ts";
 import {
   type AppendEntries,
   eraOf,
+  type JobId,
   type LogView,
   type Message,
   Raft,
@@ -11,7 +12,6 @@ import {
   type RaftStatus,
   type ReadRequester,
   type Refusal,
-  type Ticket,
 } from "../raft/mod.ts";
 import { type CheckpointLimits, Checkpoints } from "./checkpoints.ts";
 import { InFlightWrites } from "./in-flight-writes.ts";
@@ -50,7 +50,7 @@ export class ClusterNode {
   readonly #transfer: LeadershipTransfer;
   readonly #checkpoints: Checkpoints;
   readonly #shutdown = new Shutdown();
-  /** Messages that wait until the hard state is saved, by ticket. */
+  /** Messages that wait until the hard state is saved, by job ID. */
   readonly #heldMessages = new Map<number, readonly Message[]>();
   #isRecovered = false;
   /** The term of the entry at `commitIndex`. */
@@ -212,9 +212,9 @@ export class ClusterNode {
         this.#recovered(event);
         return;
       case "hard-state-saved":
-        for (const message of this.#heldMessages.get(event.ticket) ?? []) effects.push({ type: "send", message });
-        this.#heldMessages.delete(event.ticket);
-        this.#step({ type: "hard-state-saved", ticket: event.ticket as Ticket });
+        for (const message of this.#heldMessages.get(event.jobId) ?? []) effects.push({ type: "send", message });
+        this.#heldMessages.delete(event.jobId);
+        this.#step({ type: "hard-state-saved", jobId: event.jobId as JobId });
         return;
       case "read-index":
         if (this.#acceptsRead(event.request)) this.#requestIndex(event.request, "index", event.requester);
@@ -231,8 +231,8 @@ export class ClusterNode {
         else this.#writes.addSingle({ type: "append-settings", request: event.request });
         return;
       case "install-refused":
-        this.#log.installRefused(event.ticket);
-        this.#inFlight.refused(event.ticket, event.reason, effects);
+        this.#log.installRefused(event.jobId);
+        this.#inFlight.refused(event.jobId, event.reason, effects);
         this.#resumeWrites();
         return;
       case "gone":
@@ -382,9 +382,9 @@ export class ClusterNode {
           effects.push({ type: "decline", request: output.request, reason: "undecided" });
         return;
       case "save-hard-state": {
-        const { ticket, term, votedFor, thenSend } = output;
-        if (thenSend.length > 0) this.#heldMessages.set(ticket, thenSend);
-        effects.push({ type: "save-hard-state", ticket, term, votedFor });
+        const { jobId, term, votedFor, thenSend } = output;
+        if (thenSend.length > 0) this.#heldMessages.set(jobId, thenSend);
+        effects.push({ type: "save-hard-state", jobId, term, votedFor });
         return;
       }
       case "became":

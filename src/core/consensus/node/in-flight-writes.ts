@@ -6,7 +6,7 @@ type WriteKind = "group" | "install" | "append-settings" | "noop";
 /** Requests whose entries are in the log or about to be. */
 interface InFlightWrite {
   readonly kind: WriteKind;
-  readonly ticket: number;
+  readonly jobId: number;
   /** One request for an install or settings. For a no-op, the strong reads that wait for it. */
   readonly requests: readonly RequestId[];
   /** Index of the first entry. Null until the entry is reported to Raft, and for a write without entries. */
@@ -20,7 +20,7 @@ interface InFlightWrite {
   /**
    * - `own`: this node still leads the term that appended the entries.
    * - `orphaned`: leadership was lost. Whichever entry commits at the same index decides whether the write happened.
-   * - `unsent`: the entries were never replicated, and the truncation with this ticket will remove them.
+   * - `unsent`: the entries were never replicated, and the truncation with this job ID will remove them.
    */
   state: "own" | "orphaned" | { readonly unsent: number };
 }
@@ -79,23 +79,23 @@ export class InFlightWrites {
     return this.#writes.some(({ state }) => state !== "own");
   }
 
-  add(kind: WriteKind, ticket: number, requests: readonly RequestId[]): void {
+  add(kind: WriteKind, jobId: number, requests: readonly RequestId[]): void {
     if (kind !== "noop") this.#groupsRunning++;
     else if (requests.length > 0) this.#strongNoops++;
-    this.#writes.push({ kind, ticket, requests, ...unknown, state: "own" });
+    this.#writes.push({ kind, jobId, requests, ...unknown, state: "own" });
   }
 
   /** Records the write's first entry just before it is reported to Raft, which may then replicate it. */
-  logged(ticket: number, firstIndex: LogIndex, term: Term): void {
-    const write = this.#find(ticket);
+  logged(jobId: number, firstIndex: LogIndex, term: Term): void {
+    const write = this.#find(jobId);
     if (write === undefined) return;
     write.firstIndex = firstIndex;
     write.term = term;
   }
 
   /** Records that the engine has the write on disk. */
-  executed(ticket: number, lastIndex: LogIndex): void {
-    const write = this.#find(ticket);
+  executed(jobId: number, lastIndex: LogIndex): void {
+    const write = this.#find(jobId);
     if (write === undefined) return;
     write.lastIndex = lastIndex;
     if (write.firstIndex === null) write.term = this.#termAt(lastIndex);
@@ -104,8 +104,8 @@ export class InFlightWrites {
   }
 
   /** Fails a database install or a settings change for which the log had no space. */
-  refused(ticket: number, reason: string, effects: NodeEffect[]): void {
-    const write = this.#find(ticket);
+  refused(jobId: number, reason: string, effects: NodeEffect[]): void {
+    const write = this.#find(jobId);
     // The request may have been abandoned.
     if (write === undefined) return;
     this.#writes.splice(this.#writes.indexOf(write), 1);
@@ -155,17 +155,17 @@ export class InFlightWrites {
     });
   }
 
-  /** Marks the writes that were never reported to Raft. The truncation with this ticket removes them. */
-  truncateUnsent(ticket: number): void {
+  /** Marks the writes that were never reported to Raft. The truncation with this job ID removes them. */
+  truncateUnsent(jobId: number): void {
     for (const write of this.#writes)
       if (write.state === "orphaned" && write.firstIndex === null && write.lastIndex === null)
-        write.state = { unsent: ticket };
+        write.state = { unsent: jobId };
   }
 
   /** Refuses the writes that the truncation has removed, which definitely did not happen. */
-  truncated(ticket: number, effects: NodeEffect[]): void {
+  truncated(jobId: number, effects: NodeEffect[]): void {
     this.#removeIf((write) => {
-      const isOver = typeof write.state === "object" && write.state.unsent === ticket;
+      const isOver = typeof write.state === "object" && write.state.unsent === jobId;
       if (isOver) refuse(write, effects);
       return isOver;
     });
@@ -189,17 +189,17 @@ export class InFlightWrites {
     this.#removeIf((write) => this.#lose(write, "shutdown", effects));
   }
 
-  #lose({ kind, ticket, requests, lastIndex }: InFlightWrite, reason: LossReason, effects: NodeEffect[]): true {
+  #lose({ kind, jobId, requests, lastIndex }: InFlightWrite, reason: LossReason, effects: NodeEffect[]): true {
     if (kind === "noop") for (const request of requests) effects.push({ type: "refuse", request, reason: "stopping" });
     else {
       if (lastIndex === null) this.#groupsRunning--;
-      effects.push({ type: "lose", ticket, reason });
+      effects.push({ type: "lose", jobId, reason });
     }
     return true;
   }
 
-  #find(ticket: number): InFlightWrite | undefined {
-    return this.#writes.find((one) => one.ticket === ticket);
+  #find(jobId: number): InFlightWrite | undefined {
+    return this.#writes.find((one) => one.jobId === jobId);
   }
 
   #removeIf(hasEnded: (write: InFlightWrite) => boolean): void {
@@ -209,13 +209,13 @@ export class InFlightWrites {
   }
 }
 
-function release({ kind, ticket, requests }: InFlightWrite, lastIndex: LogIndex, effects: NodeEffect[]): void {
-  if (kind !== "noop") effects.push({ type: "release", ticket });
+function release({ kind, jobId, requests }: InFlightWrite, lastIndex: LogIndex, effects: NodeEffect[]): void {
+  if (kind !== "noop") effects.push({ type: "release", jobId });
   else for (const request of requests) effects.push({ type: "run-read", request, strongIndex: lastIndex });
 }
 
-function refuse({ kind, ticket, requests }: InFlightWrite, effects: NodeEffect[]): void {
-  if (kind !== "noop") effects.push({ type: "drop", ticket });
+function refuse({ kind, jobId, requests }: InFlightWrite, effects: NodeEffect[]): void {
+  if (kind !== "noop") effects.push({ type: "drop", jobId });
   for (const request of requests) effects.push({ type: "refuse", request, reason: "no-leader" });
 }
 

@@ -34,11 +34,11 @@ export type LossReason = "leadership-lost" | "shutdown";
 
 /** Instructions for the host, to be carried out in this order. */
 export type NodeEffect =
-  | { readonly type: "save-hard-state"; readonly ticket: number; readonly term: Term; readonly votedFor: string | null }
+  | { readonly type: "save-hard-state"; readonly jobId: number; readonly term: Term; readonly votedFor: string | null }
   | { readonly type: "append-noop"; readonly term: Term }
   | {
       readonly type: "append-configuration";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly term: Term;
       readonly configuration: Configuration;
     }
@@ -51,34 +51,34 @@ export type NodeEffect =
   /** Truncate the log at `truncateFrom` unless that is null, then append the entries in `bodies`, starting at index `from`. */
   | {
       readonly type: "store";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly truncateFrom: LogIndex | null;
       readonly from: LogIndex;
       readonly bodies: unknown;
     }
-  | { readonly type: "truncate"; readonly ticket: number; readonly from: LogIndex }
+  | { readonly type: "truncate"; readonly jobId: number; readonly from: LogIndex }
   /** Download this snapshot from the leader, superseding any earlier download. */
   | { readonly type: "fetch-snapshot"; readonly from: NodeId; readonly snapshot: Snapshot }
   /** Replace the database with the downloaded snapshot, and start a new log after it. The old log is discarded from `truncateFrom` on. */
-  | { readonly type: "restore"; readonly ticket: number; readonly truncateFrom: LogIndex; readonly snapshot: Snapshot }
+  | { readonly type: "restore"; readonly jobId: number; readonly truncateFrom: LogIndex; readonly snapshot: Snapshot }
   /** Delete the downloaded snapshot, which is no longer needed. */
   | { readonly type: "discard-snapshot"; readonly snapshot: Snapshot }
   | {
       readonly type: "run-group";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly term: Term;
       readonly requests: readonly RequestId[];
     }
-  | { readonly type: "install"; readonly ticket: number; readonly term: Term; readonly request: RequestId }
-  | { readonly type: "append-settings"; readonly ticket: number; readonly term: Term; readonly request: RequestId }
+  | { readonly type: "install"; readonly jobId: number; readonly term: Term; readonly request: RequestId }
+  | { readonly type: "append-settings"; readonly jobId: number; readonly term: Term; readonly request: RequestId }
   /** Entries up to `through` are committed, and readers may see them. Comes before the `release` of their results. */
   | { readonly type: "commit"; readonly through: LogIndex }
   /** Send the results of this group, install or change of settings. */
-  | { readonly type: "release"; readonly ticket: number }
+  | { readonly type: "release"; readonly jobId: number }
   /** Discard this write's results and report "outcome unknown" to its clients. */
-  | { readonly type: "lose"; readonly ticket: number; readonly reason: LossReason }
+  | { readonly type: "lose"; readonly jobId: number; readonly reason: LossReason }
   /** Discard this write: it is in no log and never will be. Its requests are refused. */
-  | { readonly type: "drop"; readonly ticket: number }
+  | { readonly type: "drop"; readonly jobId: number }
   /** Fail a database install or a settings change with this reason. */
   | { readonly type: "refuse-install"; readonly request: RequestId; readonly reason: string }
   /** Read the latest committed snapshot. `strongIndex` is the index of a strong read's no-op entry, and 0 for other reads. */

@@ -62,19 +62,19 @@ export interface ReadEvent {
 /** The parts of a read that decide when it may run. */
 export type ReadConsistency = Pick<ReadEvent, "level" | "freshnessMs" | "freshnessStrict">;
 
-/** The engine has appended this node's entries but not synced them yet. An `executed` with the same ticket follows. */
+/** The engine has appended this node's entries but not synced them yet. An `executed` with the same job ID follows. */
 export interface Logged {
   readonly type: "logged";
-  readonly ticket: number | null;
+  readonly jobId: number | null;
   readonly first: LogIndex;
   /** Size of each entry in bytes. */
   readonly sizes: readonly number[];
 }
 
-/** A group, install, settings change, configuration or no-op (ticket null) is durable. Reported in the order of the effects. */
+/** A group, install, settings change, configuration or no-op (job ID null) is durable. Reported in the order of the effects. */
 export interface Executed {
   readonly type: "executed";
-  readonly ticket: number | null;
+  readonly jobId: number | null;
   readonly term: Term;
   readonly lastIndex: LogIndex;
   /** Index of the last entry that changed the database; null if none did. */
@@ -115,16 +115,16 @@ export type PeerEvent =
   /** Entries from the leader are durable in this node's log. */
   | {
       readonly type: "stored";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly pagesIndexes: readonly LogIndex[];
       readonly logBytes: number;
     }
   /** The log has been durably truncated to `lastIndex`. */
-  | { readonly type: "truncated"; readonly ticket: number; readonly lastIndex: LogIndex }
+  | { readonly type: "truncated"; readonly jobId: number; readonly lastIndex: LogIndex }
   /** The download requested by `fetch-snapshot` has succeeded or failed. */
   | { readonly type: "snapshot-fetched" | "snapshot-missed"; readonly snapshot: Snapshot }
   /** The snapshot has replaced the database, and the new log after it is durable. */
-  | { readonly type: "restored"; readonly ticket: number }
+  | { readonly type: "restored"; readonly jobId: number }
   /** The snapshot could not be sent to this follower. */
   | { readonly type: "snapshot-unsent"; readonly to: NodeId };
 
@@ -135,11 +135,11 @@ export type NodeEvent =
   | CheckpointEvent
   | PeerEvent
   | Recovered
-  | { readonly type: "hard-state-saved"; readonly ticket: number }
+  | { readonly type: "hard-state-saved"; readonly jobId: number }
   | Logged
   | Executed
   /** The log had no space for this install or settings change. Nothing has changed. */
-  | { readonly type: "install-refused"; readonly ticket: number; readonly reason: string }
+  | { readonly type: "install-refused"; readonly jobId: number; readonly reason: string }
   | WriteEvent
   | ReadEvent
   /** A peer's ReadIndex request (thesis §6.4). Results in `tell-index` or `refuse`. `requester` is null for a non-member. */

@@ -11,11 +11,11 @@ import type { Executed, Logged, PeerEvent, Recovered } from "./node-event.ts";
  */
 export class UncommittedItems<T extends { readonly index: LogIndex }> {
   #items: T[] = [];
-  #cuts: { readonly ticket: number; readonly from: LogIndex }[] = [];
+  #cuts: { readonly jobId: number; readonly from: LogIndex }[] = [];
 
-  /** Adds the items that the engine wrote in job `ticket` (null for a job without one), except those of truncated entries. */
-  logged(ticket: number | null, items: readonly T[]): void {
-    if (ticket !== null && this.#cuts.length > 0) this.#cuts = this.#cuts.filter((cut) => cut.ticket !== ticket);
+  /** Adds the items that the engine wrote in job `jobId` (null for a job without one), except those of truncated entries. */
+  logged(jobId: number | null, items: readonly T[]): void {
+    if (jobId !== null && this.#cuts.length > 0) this.#cuts = this.#cuts.filter((cut) => cut.jobId !== jobId);
     for (const item of this.valid(items)) this.#items.push(item);
   }
 
@@ -26,8 +26,8 @@ export class UncommittedItems<T extends { readonly index: LogIndex }> {
   }
 
   /** Records that the engine will truncate the log from `from` on. */
-  cut(ticket: number, from: LogIndex): void {
-    this.#cuts.push({ ticket, from });
+  cut(jobId: number, from: LogIndex): void {
+    this.#cuts.push({ jobId, from });
     if (this.#items.length > 0) this.#items = this.#items.filter(({ index }) => index < from);
   }
 
@@ -105,22 +105,22 @@ export class NodeLog {
 
   // Entries that this node appends
 
-  /** Registers a write before the engine receives it. Returns its ticket. */
+  /** Registers a write before the engine receives it. Returns its job ID. */
   launch(
     kind: "group" | "install" | "append-settings",
     requests: Parameters<InFlightWrites["add"]>[2],
     term: Term,
   ): number {
-    const ticket = this.#jobs.newTicket();
-    this.#context.inFlight.add(kind, ticket, requests);
-    this.#addOwn(ticket, ticket, term, null);
-    return ticket;
+    const jobId = this.#jobs.newJobId();
+    this.#context.inFlight.add(kind, jobId, requests);
+    this.#addOwn(jobId, jobId, term, null);
+    return jobId;
   }
 
   appendNoop(requests: Parameters<InFlightWrites["add"]>[2], term: Term): void {
-    const writeTicket = this.#jobs.newTicket();
-    this.#context.inFlight.add("noop", writeTicket, requests);
-    this.#addOwn(null, writeTicket, term, null);
+    const writeJobId = this.#jobs.newJobId();
+    this.#context.inFlight.add("noop", writeJobId, requests);
+    this.#addOwn(null, writeJobId, term, null);
     this.#context.effects.push({ type: "append-noop", term });
   }
 
@@ -130,21 +130,21 @@ export class NodeLog {
       this.appendNoop([], term);
       return;
     }
-    const ticket = this.#jobs.newTicket();
-    this.#addOwn(ticket, 0, term, configuration);
-    this.#context.effects.push({ type: "append-configuration", ticket, term, configuration });
+    const jobId = this.#jobs.newJobId();
+    this.#addOwn(jobId, 0, term, configuration);
+    this.#context.effects.push({ type: "append-configuration", jobId, term, configuration });
   }
 
-  #addOwn(ticket: number | null, writeTicket: number, term: Term, configuration: Configuration | null): void {
-    this.#jobs.add({ type: "own", ticket, writeTicket, epoch: this.#epoch, term, configuration });
+  #addOwn(jobId: number | null, writeJobId: number, term: Term, configuration: Configuration | null): void {
+    this.#jobs.add({ type: "own", jobId, writeJobId, epoch: this.#epoch, term, configuration });
   }
 
-  logged({ ticket, first, sizes }: Logged): void {
-    this.#reportOwn(this.#jobs.oldest("own", ticket), first, sizes);
+  logged({ jobId, first, sizes }: Logged): void {
+    this.#reportOwn(this.#jobs.oldest("own", jobId), first, sizes);
   }
 
-  executed({ ticket, lastIndex, pagesIndex, logBytes }: Executed): void {
-    const job = this.#jobs.take("own", ticket);
+  executed({ jobId, lastIndex, pagesIndex, logBytes }: Executed): void {
+    const job = this.#jobs.take("own", jobId);
     if (job.epoch === this.#epoch) {
       assert(lastIndex >= this.#knownIndex, "the log only grows");
       const count = lastIndex - this.#knownIndex;
@@ -152,13 +152,13 @@ export class NodeLog {
       while (sizes.length < count) sizes.push(Math.round(logBytes / count));
       this.#reportOwn(job, logIndex(this.#knownIndex + 1), sizes);
     }
-    this.#uncommittedPages.logged(ticket, pagesIndex === null ? [] : [{ index: pagesIndex }]);
-    this.#context.inFlight.executed(job.writeTicket, lastIndex);
+    this.#uncommittedPages.logged(jobId, pagesIndex === null ? [] : [{ index: pagesIndex }]);
+    this.#context.inFlight.executed(job.writeJobId, lastIndex);
     this.#persisted(job.epoch, lastIndex);
   }
 
-  installRefused(ticket: number): void {
-    this.#jobs.take("own", ticket);
+  installRefused(jobId: number): void {
+    this.#jobs.take("own", jobId);
   }
 
   /** Reports this node's new entries to Raft. */
@@ -168,24 +168,24 @@ export class NodeLog {
     const configurations = configuration === null ? [] : [{ index: first, configuration }];
     const entries = { first, runs: [{ first, term }], bytes: sizes, configurations };
     this.#knownIndex = lastOf(entries);
-    this.#context.inFlight.logged(job.writeTicket, first, term);
+    this.#context.inFlight.logged(job.writeJobId, first, term);
     this.#context.step({ type: "appended", epoch: job.epoch, entries });
   }
 
   // Entries from the leader, and truncations
 
   store({ epoch, truncateFrom, entries, bodies, thenSend }: OutputOf<"store">): void {
-    const ticket = this.#jobs.newTicket();
-    if (truncateFrom !== null) this.#cut(ticket, truncateFrom, epoch);
+    const jobId = this.#jobs.newJobId();
+    if (truncateFrom !== null) this.#cut(jobId, truncateFrom, epoch);
     this.#knownIndex = lastOf(entries);
-    this.#jobs.add({ type: "store", ticket, epoch, lastIndex: this.#knownIndex, thenSend });
-    this.#context.effects.push({ type: "store", ticket, truncateFrom, from: entries.first, bodies });
+    this.#jobs.add({ type: "store", jobId, epoch, lastIndex: this.#knownIndex, thenSend });
+    this.#context.effects.push({ type: "store", jobId, truncateFrom, from: entries.first, bodies });
   }
 
-  stored({ ticket, pagesIndexes }: EventOf<"stored">): void {
-    const { epoch, lastIndex, thenSend } = this.#jobs.take("store", ticket);
+  stored({ jobId, pagesIndexes }: EventOf<"stored">): void {
+    const { epoch, lastIndex, thenSend } = this.#jobs.take("store", jobId);
     this.#uncommittedPages.logged(
-      ticket,
+      jobId,
       pagesIndexes.map((index) => ({ index })),
     );
     if (epoch === this.#epoch) this.#send(thenSend);
@@ -194,52 +194,52 @@ export class NodeLog {
 
   /** Removes entries that were never reported to Raft, and therefore never replicated. */
   truncate({ epoch, from }: OutputOf<"truncate">): void {
-    const ticket = this.#jobs.newTicket();
-    this.#cut(ticket, from, epoch);
-    this.#context.inFlight.truncateUnsent(ticket);
+    const jobId = this.#jobs.newJobId();
+    this.#cut(jobId, from, epoch);
+    this.#context.inFlight.truncateUnsent(jobId);
     this.#knownIndex = logIndex(from - 1);
-    this.#jobs.add({ type: "truncate", ticket, epoch });
-    this.#context.effects.push({ type: "truncate", ticket, from });
+    this.#jobs.add({ type: "truncate", jobId, epoch });
+    this.#context.effects.push({ type: "truncate", jobId, from });
   }
 
-  truncated({ ticket, lastIndex }: EventOf<"truncated">): void {
-    const { epoch } = this.#jobs.take("truncate", ticket);
-    this.#uncommittedPages.logged(ticket, []);
-    this.#context.inFlight.truncated(ticket, this.#context.effects);
+  truncated({ jobId, lastIndex }: EventOf<"truncated">): void {
+    const { epoch } = this.#jobs.take("truncate", jobId);
+    this.#uncommittedPages.logged(jobId, []);
+    this.#context.inFlight.truncated(jobId, this.#context.effects);
     this.#persisted(epoch, lastIndex);
   }
 
   restore({ epoch, snapshot, thenSend }: OutputOf<"restore">): void {
-    const ticket = this.#jobs.newTicket();
+    const jobId = this.#jobs.newJobId();
     // An earlier snapshot may still be on its way to the disk. It is committed and will become readable, so its pages must stay.
     const truncateFrom = logIndex(Math.max(this.#commitIndex, this.#snapshotIndex) + 1);
-    this.#cut(ticket, truncateFrom, epoch);
+    this.#cut(jobId, truncateFrom, epoch);
     this.#snapshotIndex = snapshot.index;
     // There is no way to tell whether the snapshot contains the orphaned writes.
     this.#context.inFlight.loseOrphans(this.#context.effects);
     this.#knownIndex = snapshot.index;
-    this.#jobs.add({ type: "restore", ticket, epoch, snapshot, thenSend });
-    this.#context.effects.push({ type: "restore", ticket, truncateFrom, snapshot });
+    this.#jobs.add({ type: "restore", jobId, epoch, snapshot, thenSend });
+    this.#context.effects.push({ type: "restore", jobId, truncateFrom, snapshot });
   }
 
-  restored({ ticket }: EventOf<"restored">): void {
-    const { epoch, snapshot, thenSend } = this.#jobs.take("restore", ticket);
+  restored({ jobId }: EventOf<"restored">): void {
+    const { epoch, snapshot, thenSend } = this.#jobs.take("restore", jobId);
     this.#installed = snapshot;
     // Entries that Raft has truncated since came after the snapshot.
     this.#lastIndex = snapshot.index;
     if (snapshot.index > this.#raftCommitIndex) this.#raftCommitIndex = snapshot.index;
-    this.#uncommittedPages.logged(ticket, [{ index: snapshot.index }]);
+    this.#uncommittedPages.logged(jobId, [{ index: snapshot.index }]);
     if (epoch === this.#epoch) this.#send(thenSend);
     this.#persisted(epoch, snapshot.index);
     this.#advance();
   }
 
   /** Removes the entries from `from` on. Later reports of the engine about them are ignored. */
-  #cut(ticket: number, from: LogIndex, epoch: Epoch): void {
+  #cut(jobId: number, from: LogIndex, epoch: Epoch): void {
     this.#epoch = epoch;
     const before = logIndex(from - 1);
     if (this.#lastIndex > before) this.#lastIndex = before;
-    this.#uncommittedPages.cut(ticket, from);
+    this.#uncommittedPages.cut(jobId, from);
   }
 
   #send(messages: readonly Message[]): void {

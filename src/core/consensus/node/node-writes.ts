@@ -170,14 +170,14 @@ export class NodeWrites {
       const single = this.#singles.shift();
       if (single !== undefined) {
         const { type, request } = single;
-        const ticket = log.launch(type, [request], term);
-        effects.push({ type, ticket, term, request });
+        const jobId = log.launch(type, [request], term);
+        effects.push({ type, jobId, term, request });
       } else if (this.#queue.length > 0 && !this.#waitsForMore) {
         const requests = this.#queue.takeGroup();
-        const ticket = log.launch("group", requests, term);
+        const jobId = log.launch("group", requests, term);
         this.#halves.groupSent();
         this.#delay.groupSent(requests.length, this.#nowMs);
-        effects.push({ type: "run-group", ticket, term, requests });
+        effects.push({ type: "run-group", jobId, term, requests });
       } else break;
     }
     if (this.#strongReads.length === 0 || inFlight.hasStrongNoop) return;

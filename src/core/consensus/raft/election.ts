@@ -45,7 +45,7 @@ function maySupport({ firstElection, configuration, voters, nowTick }: Server, e
 function becomeCandidate(server: Server, leadershipTransfer: boolean): void {
   assert(server.mayLead && server.role.name !== "leader", "only voters stand for election");
   server.setHardState(server.nextTerm(), server.id);
-  server.role = { name: "candidate", votes: new Map(), ticket: server.ticket, sinceTick: server.nowTick };
+  server.role = { name: "candidate", votes: new Map(), jobId: server.jobId, sinceTick: server.nowTick };
   server.leader = null;
   server.resetElectionTimer(server.options.candidateTimeoutTicks);
   const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = server.log;

@@ -103,7 +103,7 @@ export function checkRaftOptions(options: RaftOptions): Outcome<RaftOptions> {
 }
 
 /** Sequence number of a `save-hard-state` output. */
-export type Ticket = Brand<number, "Ticket">;
+export type JobId = Brand<number, "JobId">;
 
 /**
  * Version of this server's log: starts at 0 and increases with each truncation and restore. The engine tags its reports with the epoch, so
@@ -152,8 +152,8 @@ export type RaftInput =
   | { readonly type: "peer-sending"; readonly id: NodeId }
   /** The engine has been waiting for one disk access for `ticks`. Repeated as long as it does. */
   | { readonly type: "disk-stalled"; readonly ticks: number; readonly isCheckpointing: boolean }
-  /** The hard state of this ticket is on disk, and so are all earlier ones. */
-  | { readonly type: "hard-state-saved"; readonly ticket: Ticket }
+  /** The hard state of this job ID is on disk, and so are all earlier ones. */
+  | { readonly type: "hard-state-saved"; readonly jobId: JobId }
   /**
    * The engine has appended a group of writes or the entry of an `append-own` on this server. The entries may be replicated before they are
    * durable. A report from an older epoch is ignored, because its entries have been truncated.
@@ -220,7 +220,7 @@ export type RaftOutput =
   /** Save the hard state. Report `hard-state-saved`, then send `thenSend`. */
   | {
       readonly type: "save-hard-state";
-      readonly ticket: Ticket;
+      readonly jobId: JobId;
       readonly term: Term;
       readonly votedFor: NodeId | null;
       readonly thenSend: readonly Message[];
@@ -282,7 +282,7 @@ export type RaftOutput =
 const heldMax = 1024;
 
 interface Held {
-  readonly ticket: Ticket;
+  readonly jobId: JobId;
   readonly message: Message;
 }
 
@@ -309,9 +309,9 @@ export class Outbox {
     this.#messages.push(message);
   }
 
-  /** Releases the messages that waited for this ticket or an earlier one. */
-  saved(ticket: Ticket): void {
-    while (this.#held.length > 0 && (this.#held[0]?.ticket ?? Number.POSITIVE_INFINITY) <= ticket) {
+  /** Releases the messages that waited for this job ID or an earlier one. */
+  saved(jobId: JobId): void {
+    while (this.#held.length > 0 && (this.#held[0]?.jobId ?? Number.POSITIVE_INFINITY) <= jobId) {
       const held = this.#held.shift();
       if (held !== undefined) this.#outputs.push({ type: "send", message: held.message });
     }
@@ -324,10 +324,10 @@ export class Outbox {
     return messages;
   }
 
-  /** Holds the step's messages until `ticket` is saved. */
-  hold(ticket: Ticket): void {
+  /** Holds the step's messages until `jobId` is saved. */
+  hold(jobId: JobId): void {
     for (const message of this.takeMessages()) {
-      if (this.#held.length < heldMax) this.#held.push({ ticket, message });
+      if (this.#held.length < heldMax) this.#held.push({ jobId, message });
     }
   }
 

@@ -30,13 +30,13 @@ export {
   defaultRaftOptions,
   type Epoch,
   type HardState,
+  type JobId,
   type RaftInput,
   type RaftOptions,
   type RaftOutput,
   type ReadRequester,
   type Refusal,
   type RoleName,
-  type Ticket,
 } from "./interface.ts";
 export { forceConfiguration } from "./membership.ts";
 export type { AppendEntries, InstallSnapshot, Message, PreVote } from "./messages.ts";

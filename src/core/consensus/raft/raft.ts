@@ -384,7 +384,7 @@ export class Raft {
         diskStalled(server, input.ticks, input.isCheckpointing);
         break;
       case "hard-state-saved":
-        server.hardStateSaved(input.ticket);
+        server.hardStateSaved(input.jobId);
         countOwnVote(server);
         break;
       case "appended":
@@ -427,10 +427,10 @@ export class Raft {
    */
   #flush(server: Server): readonly RaftOutput[] {
     const outputs: RaftOutput[] = [];
-    const { currentTerm: term, votedFor, ticket, outbox } = server;
+    const { currentTerm: term, votedFor, jobId, outbox } = server;
     if (server.takeUnsaved()) {
-      outputs.push({ type: "save-hard-state", ticket, term, votedFor, thenSend: outbox.takeMessages() });
-    } else if (!server.saved) outbox.hold(ticket);
+      outputs.push({ type: "save-hard-state", jobId, term, votedFor, thenSend: outbox.takeMessages() });
+    } else if (!server.saved) outbox.hold(jobId);
     this.#reportRole(server, outputs);
     outputs.push(...outbox.take());
     this.#reportConfiguration(server, outputs);

@@ -15,12 +15,12 @@ import { eraChoices, FirstElection, laterEraStart } from "./first-election.ts";
 import {
   type Epoch,
   type HardState,
+  type JobId,
   Outbox,
   type RaftInput,
   type RaftOptions,
   type Refusal,
   type RoleName,
-  type Ticket,
 } from "./interface.ts";
 import type { Message } from "./messages.ts";
 import type { Progress, ReadQueue, ReadQuorum } from "./progress.ts";
@@ -40,8 +40,8 @@ interface PreCandidate {
 interface Candidate {
   readonly name: "candidate";
   readonly votes: Map<NodeId, boolean>;
-  /** The server's vote for itself counts once this ticket is saved. */
-  readonly ticket: Ticket;
+  /** The server's vote for itself counts once this job ID is saved. */
+  readonly jobId: JobId;
   readonly sinceTick: number;
 }
 
@@ -128,8 +128,8 @@ export class Server {
   #currentTerm: Term;
   #votedFor: NodeId | null;
   #epoch = 0 as Epoch;
-  #ticket = 0 as Ticket;
-  #savedTicket = 0 as Ticket;
+  #jobId = 0 as JobId;
+  #savedJobId = 0 as JobId;
   #unsaved = false;
   #votersFrom: Configuration | null = null;
   #voters: readonly NodeId[] = [];
@@ -166,14 +166,14 @@ export class Server {
     return this.#epoch;
   }
 
-  /** Ticket of the latest change of the hard state. */
-  get ticket(): Ticket {
-    return this.#ticket;
+  /** Job ID of the latest change of the hard state. */
+  get jobId(): JobId {
+    return this.#jobId;
   }
 
   /** True if the current hard state is on disk. */
   get saved(): boolean {
-    return this.#savedTicket === this.#ticket;
+    return this.#savedJobId === this.#jobId;
   }
 
   /** The latest configuration in the log, which is in force whether committed or not (thesis §4.1). */
@@ -240,7 +240,7 @@ export class Server {
     this.#votedFor = votedFor;
     if (this.#unsaved) return;
     this.#unsaved = true;
-    this.#ticket = (this.#ticket + 1) as Ticket;
+    this.#jobId = (this.#jobId + 1) as JobId;
   }
 
   /** Returns whether this step changed the hard state, and clears the flag. */
@@ -250,10 +250,10 @@ export class Server {
     return unsaved;
   }
 
-  hardStateSaved(ticket: Ticket): void {
-    assert(ticket > this.#savedTicket && ticket <= this.#ticket, `ticket ${ticket} saved, of ${this.#ticket}`);
-    this.#savedTicket = ticket;
-    this.outbox.saved(ticket);
+  hardStateSaved(jobId: JobId): void {
+    assert(jobId > this.#savedJobId && jobId <= this.#jobId, `job ${jobId} saved, of ${this.#jobId}`);
+    this.#savedJobId = jobId;
+    this.outbox.saved(jobId);
   }
 
   commitTo(index: LogIndex): void {

@@ -29,47 +29,47 @@ export class PendingCommits {
     this.#threads = threads;
   }
 
-  runGroup({ type, ticket, term, requests: ids }: Of<"run-group">): void {
+  runGroup({ type, jobId, term, requests: ids }: Of<"run-group">): void {
     const tasks = ids.map((id) => {
       const task = this.#tasks.get(id);
       assert(task instanceof StatementTask, "a group is made of statement requests");
       return task;
     });
     const group = { requests: ids, tasks, results: null };
-    this.#logged.add(ticket, group);
+    this.#logged.add(jobId, group);
     for (const task of tasks) task.write.grouped(group);
     const post = (): void => {
       for (const task of tasks) task.write.posted();
       const { packed, transfer } = packRequests(requestsOf(tasks));
-      this.#threads.toEngine({ type, ticket, term, requests: packed }, transfer);
+      this.#threads.toEngine({ type, jobId, term, requests: packed }, transfer);
     };
     const { inline } = this.#threads;
     const direct = tasks.flatMap((task) => task.direct ?? []);
     const isTaken =
       direct.length === tasks.length
-        ? inline?.runDirect(ticket, term, direct, post)
-        : inline?.run(ticket, term, requestsOf(tasks));
+        ? inline?.runDirect(jobId, term, direct, post)
+        : inline?.run(jobId, term, requestsOf(tasks));
     if (isTaken !== true) post();
   }
 
-  install({ type, ticket, term, request }: Of<"install">): void {
+  install({ type, jobId, term, request }: Of<"install">): void {
     const task = this.#tasks.get(request);
     const held = present(task instanceof UploadTask ? task.held : null, "an image that was checked");
     const { image, hasDatabases, isContinuation = false } = held;
-    this.#logged.add(ticket, { requests: [request], results: null });
-    this.#threads.toEngine({ type, ticket, term, image, hasDatabases, isContinuation });
+    this.#logged.add(jobId, { requests: [request], results: null });
+    this.#threads.toEngine({ type, jobId, term, image, hasDatabases, isContinuation });
   }
 
-  changeSettings({ type, ticket, term, request }: Of<"append-settings">): void {
+  changeSettings({ type, jobId, term, request }: Of<"append-settings">): void {
     const task = this.#tasks.get(request);
     const change = present(task instanceof EventTask ? task.change : null, "a request for other settings");
-    this.#logged.add(ticket, { requests: [request], results: null });
-    this.#threads.toEngine({ type, ticket, term, change });
+    this.#logged.add(jobId, { requests: [request], results: null });
+    this.#threads.toEngine({ type, jobId, term, change });
   }
 
   /** Stores the results of a group that is in the log but perhaps not yet committed. */
-  executed(ticket: number, results: PackedResults): void {
-    const logged = this.#logged.get(ticket);
+  executed(jobId: number, results: PackedResults): void {
+    const logged = this.#logged.get(jobId);
     if (logged !== undefined) logged.results = results;
     for (const { id, body } of results.returned ?? []) {
       const task = this.#tasks.get(id);
@@ -84,13 +84,13 @@ export class PendingCommits {
   }
 
   /** Forgets a write that never entered the log or was truncated. */
-  refused(ticket: number): void {
-    this.#logged.delete(ticket);
+  refused(jobId: number): void {
+    this.#logged.delete(jobId);
   }
 
-  release({ ticket }: Of<"release">): void {
-    const { requests, results } = present(this.#logged.get(ticket), "what is released was sent");
-    this.#logged.delete(ticket);
+  release({ jobId }: Of<"release">): void {
+    const { requests, results } = present(this.#logged.get(jobId), "what is released was sent");
+    this.#logged.delete(jobId);
     const executed = present(results, "what is released was executed");
     if (executed.effects !== undefined)
       requests.forEach((id, at) => {
@@ -102,9 +102,9 @@ export class PendingCommits {
     else for (const result of unpackResults(executed)) this.#tasks.get(result.id)?.result(result);
   }
 
-  lose({ ticket, reason }: Of<"lose">): void {
-    const logged = this.#logged.get(ticket);
-    this.#logged.delete(ticket);
+  lose({ jobId, reason }: Of<"lose">): void {
+    const logged = this.#logged.get(jobId);
+    this.#logged.delete(jobId);
     for (const id of logged?.requests ?? []) this.#tasks.get(id)?.outcomeUnknown(reason);
   }
 }

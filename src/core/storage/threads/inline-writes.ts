@@ -48,7 +48,7 @@ export interface InlineWritesEvents {
 
 /** A group of direct writes from the embedding application. */
 interface DirectGroup {
-  readonly ticket: number;
+  readonly jobId: number;
   readonly term: Term;
   readonly writes: readonly DirectWrite[];
   /** Sends the group to the engine thread instead. */
@@ -125,13 +125,13 @@ export class InlineWrites {
   }
 
   /** Runs the group inline if it is short. Returns false, without any effect, if the engine thread has to run it. */
-  run(ticket: number, term: Term, requests: readonly WorkRequest[]): boolean {
+  run(jobId: number, term: Term, requests: readonly WorkRequest[]): boolean {
     const { length } = requests;
     if (this.#requestsMax < inlineWrite.requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
       this.#requestsMax = inlineWrite.requestsMax;
     const mayRun = !this.#isBusy(length) && length <= this.#requestsMax && requests.every(mayBeShortWrite);
     return this.#run(length, mayRun, (worker, limitMs) => {
-      const isDone = worker.run(ticket, term, requests, limitMs);
+      const isDone = worker.run(jobId, term, requests, limitMs);
       if (!isDone && length > 1) {
         this.#requestsMax = Math.ceil(length / 2);
         this.#smallGroupsUntilMs = this.#clock.monotonicMs() + inlineWrite.smallGroupsMs;
@@ -144,18 +144,18 @@ export class InlineWrites {
    * Like `run`, for direct writes. The group may have any size, because its callers wait on this thread anyway, and messaging
    * another thread would cost as much. After returning true, it may still call `post` if the writes can't run inline.
    */
-  runDirect(ticket: number, term: Term, writes: readonly DirectWrite[], post: () => void): boolean {
-    const group = { ticket, term, writes, post };
+  runDirect(jobId: number, term: Term, writes: readonly DirectWrite[], post: () => void): boolean {
+    const group = { jobId, term, writes, post };
     const mustWait = this.#lease === "requested" || this.#waiting.length > 0;
     if (mustWait) this.#waiting.push(group);
     return mustWait || this.#runGroup(group);
   }
 
-  #runGroup({ ticket, term, writes }: DirectGroup): boolean {
+  #runGroup({ jobId, term, writes }: DirectGroup): boolean {
     const { length } = writes;
     // Many of the other requests are just the same application's next groups.
     const isBusy = this.#isBusy(length, Math.max(inlineWrite.otherRequestsMax, length));
-    return this.#run(length, !isBusy, (worker, limitMs) => worker.runDirect(ticket, term, writes, limitMs), length);
+    return this.#run(length, !isBusy, (worker, limitMs) => worker.runDirect(jobId, term, writes, limitMs), length);
   }
 
   /** Sends the oldest waiting group to the engine thread. Returns false if there is none. */

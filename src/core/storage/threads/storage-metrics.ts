@@ -13,8 +13,8 @@ const stalledMs = 6_000;
 class WriterWatch {
   readonly #clock: Clock;
   readonly #log: (text: string) => void;
-  /** Tickets of the groups that the engine has not finished, oldest first. */
-  readonly #tickets: number[] = [];
+  /** Job IDs of the groups that the engine has not finished, oldest first. */
+  readonly #jobIds: number[] = [];
   /** Monotonic time at which the engine was free to start the oldest unfinished group. */
   #sinceMs = 0;
   #isLogged = false;
@@ -28,23 +28,23 @@ class WriterWatch {
 
   /** Time that the writer has spent on its current group, or 0 if it is idle. */
   get busyMs(): number {
-    return this.#tickets.length === 0 ? 0 : this.#clock.monotonicMs() - this.#sinceMs;
+    return this.#jobIds.length === 0 ? 0 : this.#clock.monotonicMs() - this.#sinceMs;
   }
 
   get isStalled(): boolean {
     return this.busyMs >= stalledMs && this.#clock.monotonicMs() - this.#yieldingMs >= stalledMs;
   }
 
-  posted(ticket: number): void {
-    if (this.#tickets.push(ticket) === 1) this.#sinceMs = this.#clock.monotonicMs();
+  posted(jobId: number): void {
+    if (this.#jobIds.push(jobId) === 1) this.#sinceMs = this.#clock.monotonicMs();
   }
 
   /** Ignores entries that are not groups, and groups that ran on the main thread. */
-  executed(ticket: number | null): void {
-    if (ticket !== this.#tickets[0]) return;
+  executed(jobId: number | null): void {
+    if (jobId !== this.#jobIds[0]) return;
     if (this.#isLogged) this.#log(`the writer is working again after ${goDuration(Math.round(this.busyMs))}`);
     this.#isLogged = false;
-    this.#tickets.shift();
+    this.#jobIds.shift();
     this.#sinceMs = this.#clock.monotonicMs();
   }
 
@@ -105,7 +105,7 @@ export class StorageMetrics {
         if (message.checkpointIndex > 0) store.num_restores_start_skipped++;
         break;
       case "executed": {
-        this.writer.executed(message.ticket);
+        this.writer.executed(message.jobId);
         this.ran(message.results.counts);
         this.#syncs.observe(message.syncMs / 1000);
         const requests = resultsIn(message.results);

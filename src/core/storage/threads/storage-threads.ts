@@ -128,7 +128,7 @@ export class StorageThreads {
   }
 
   toEngine(message: ToEngine, transfer?: readonly ArrayBuffer[]): void {
-    if (message.type === "run-group") this.#metrics.writer.posted(message.ticket);
+    if (message.type === "run-group") this.#metrics.writer.posted(message.jobId);
     if (this.inline?.intercept(message) === true) return;
     if (message.type === "append-entries") countAppend(this.#appendsPosted);
     this.#engine.post(message, transfer);

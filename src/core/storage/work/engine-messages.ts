@@ -51,16 +51,16 @@ export interface EngineData extends ThreadData, DataDirectory {
 export const losesDatabases =
   "this file would replace all named databases, and has none: load it into one with db=NAME, load it as SQL text, or drop them first";
 
-/** Appends this node's own entries as the leader of `term`. Reply: `executed` with the same ticket. */
+/** Appends this node's own entries as the leader of `term`. Reply: `executed` with the same job ID. */
 interface OwnEntries {
-  readonly ticket: number;
+  readonly jobId: number;
   readonly term: Term;
 }
 
 export type ToEngine =
   /** Saves the commit mark. Reply: `commit-marked`, even if the disk was too full for it. */
   | { readonly type: "mark-committed"; readonly mark: CommitMark }
-  | { readonly type: "save-hard-state"; readonly ticket: number; readonly term: Term; readonly votedFor: string | null }
+  | { readonly type: "save-hard-state"; readonly jobId: number; readonly term: Term; readonly votedFor: string | null }
   | { readonly type: "append-noop"; readonly term: Term }
   /** A new configuration of the cluster, encoded by the host (up to `membershipBytesMax`). */
   | (OwnEntries & { readonly type: "append-configuration"; readonly body: Uint8Array<ArrayBuffer> })
@@ -68,7 +68,7 @@ export type ToEngine =
    * Removes the uncommitted entries from `from` on (Raft §5.3), and rolls back the writer's state. Does nothing if the
    * log ends earlier. Reply: `truncated`.
    */
-  | { readonly type: "truncate-from"; readonly ticket: number; readonly from: LogIndex }
+  | { readonly type: "truncate-from"; readonly jobId: number; readonly from: LogIndex }
   /** If on, `logged` reports this node's own entries before they are synced. Initially off. No reply. */
   | { readonly type: "share-entries"; readonly isOn: boolean }
   /** Sets which new entries may store page deltas instead of whole pages. Initially none. No reply. */
@@ -79,7 +79,7 @@ export type ToEngine =
       readonly type: "read-entries";
       /** See `Storage.readOlderEntries`. */
       readonly isForOlderRelease?: boolean;
-      readonly ticket: number;
+      readonly jobId: number;
       readonly from: LogIndex;
       readonly through: LogIndex;
       readonly bytesMax: number;
@@ -91,7 +91,7 @@ export type ToEngine =
    */
   | {
       readonly type: "append-entries";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly truncateFrom: LogIndex | null;
       readonly from: LogIndex;
       readonly bytes: Uint8Array<ArrayBuffer>;
@@ -99,14 +99,14 @@ export type ToEngine =
     }
   | (OwnEntries & { readonly type: "run-group"; readonly requests: PackedRequests<WorkRequest> })
   /** Describes a snapshot of the database at this index. Reply: `snapshot-described`. */
-  | { readonly type: "describe-snapshot"; readonly ticket: number; readonly at: LogIndex }
+  | { readonly type: "describe-snapshot"; readonly jobId: number; readonly at: LogIndex }
   /**
    * Installs a fetched image as the database. The log restarts after `snapshot.index`, which is above the local commit index. Reply:
    * `snapshot-installed`. Request a checkpoint through that index soon, because the old database and log use disk space until then.
    */
   | {
       readonly type: "install-snapshot";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly snapshot: Omit<SnapshotShape, keyof ImageShape>;
       readonly image: CheckedImage;
     }
@@ -163,9 +163,9 @@ interface Synced {
   readonly syncMs: number;
 }
 
-/** The end of the log, in reply to the message with this ticket. */
+/** The end of the log, in reply to the message with this job ID. */
 interface LogEnd {
-  readonly ticket: number;
+  readonly jobId: number;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
 }
@@ -205,13 +205,13 @@ export type FromEngine =
   /** Null if no lease is possible now. */
   | { readonly type: "write-lease"; readonly lease: WriteLease | null }
   | { readonly type: "commit-marked" }
-  | { readonly type: "hard-state-saved"; readonly ticket: number }
+  | { readonly type: "hard-state-saved"; readonly jobId: number }
   /** The new end of the log, on disk. */
   | (LogEnd & { readonly type: "truncated" })
-  /** With `share-entries` on: this node's new entries are in its log but not yet synced. `executed` with the same ticket follows. */
+  /** With `share-entries` on: this node's new entries are in its log but not yet synced. `executed` with the same job ID follows. */
   | {
       readonly type: "logged";
-      readonly ticket: number | null;
+      readonly jobId: number | null;
       readonly term: Term;
       readonly entries: EntryBatch;
       /** Stored replies to the idempotent requests in the entries. */
@@ -221,17 +221,17 @@ export type FromEngine =
    * Null if there is no snapshot at that index: it lies inside a transaction of several entries, or below
    * `readableFrom`.
    */
-  | { readonly type: "snapshot-described"; readonly ticket: number; readonly snapshot: SnapshotShape | null }
+  | { readonly type: "snapshot-described"; readonly jobId: number; readonly snapshot: SnapshotShape | null }
   /** The log now durably consists of just the snapshot. Readers treat its frames like those of an image entry. */
   | {
       readonly type: "snapshot-installed";
-      readonly ticket: number;
+      readonly jobId: number;
       readonly entryFrames: EntryFrames;
       /** Null: the cluster has no settings at the snapshot's index. */
       readonly settings: SettingsEntry | null;
     }
   /** Null if the log starts after `from`, or if `from` is an image that a checkpoint has started to modify. Send a snapshot then. */
-  | { readonly type: "entries"; readonly ticket: number; readonly entries: EntryBatch | null }
+  | { readonly type: "entries"; readonly jobId: number; readonly entries: EntryBatch | null }
   /** The log has dropped entries between two checkpoints, and now begins after `logStart`. */
   | { readonly type: "log-compacted"; readonly logStart: LogIndex }
   /** Another node's entries are in the log and synced. */
@@ -255,7 +255,7 @@ export type FromEngine =
   | (Synced & {
       readonly type: "executed";
       /** Null for a no-op. */
-      readonly ticket: number | null;
+      readonly jobId: number | null;
       readonly term: Term;
       /** One result for each request of the group. None for other messages. */
       readonly results: PackedResults;
@@ -263,7 +263,7 @@ export type FromEngine =
       readonly settings: SettingsEntry | null;
     })
   /** An image or settings change was rejected, for example on a full disk. Nothing changed, and the image file was deleted. */
-  | { readonly type: "install-refused"; readonly ticket: number; readonly reason: string }
+  | { readonly type: "install-refused"; readonly jobId: number; readonly reason: string }
   /** Null if there is nothing to copy. */
   | { readonly type: "checkpoint-plan"; readonly command: CheckpointCommand | null }
   /** The engine now uses this database file, and readers may do so, too. The log begins after `logStart`. */

@@ -22,7 +22,7 @@ import { Writer } from "./writer.ts";
 type EngineParts = EngineData & ThreadPorts<FromEngine>;
 
 /** A write group, and the state of the log when the group started. */
-interface BegunGroup extends Pick<Written, "ticket" | "term"> {
+interface BegunGroup extends Pick<Written, "jobId" | "term"> {
   readonly lastIndex: LogIndex;
   readonly wasFull: boolean;
 }
@@ -147,50 +147,50 @@ export class EngineWorker {
     const writer = this.#writer;
     const { post, files, dir } = this.#parts;
     return {
-      "run-group": ({ ticket, term, requests }) => {
-        const begun = { ticket, term, lastIndex: storage.lastIndex, wasFull: storage.room.fullReason !== null };
+      "run-group": ({ jobId, term, requests }) => {
+        const begun = { jobId, term, lastIndex: storage.lastIndex, wasFull: storage.room.fullReason !== null };
         const outcome = this.#runner.run(unpackRequests(requests), term);
         if (outcome === null) this.#repair = this.#resumeGroup(begun);
         else this.#finishGroup(begun, outcome);
       },
       "append-noop": ({ term }) => {
         mustAppend(storage.appendNoop(term));
-        this.#executed({ ticket: null, term });
+        this.#executed({ jobId: null, term });
       },
-      "append-configuration": ({ ticket, term, body }) => {
+      "append-configuration": ({ jobId, term, body }) => {
         mustAppend(storage.appendMembership(term, body));
-        this.#executed({ ticket, term });
+        this.#executed({ jobId, term });
       },
-      "append-settings": ({ ticket, term, change }) => {
+      "append-settings": ({ jobId, term, change }) => {
         const appended = storage.appendSettings(term, change);
-        if (appended.ok) this.#executed({ ticket, term, settings: appended.value });
-        else post({ type: "install-refused", ticket, reason: appended.error });
+        if (appended.ok) this.#executed({ jobId, term, settings: appended.value });
+        else post({ type: "install-refused", jobId, reason: appended.error });
       },
-      install: ({ ticket, term, image, hasDatabases = false, isContinuation = false }) => {
+      install: ({ jobId, term, image, hasDatabases = false, isContinuation = false }) => {
         const isRefused = !hasDatabases && hasNamedDatabases(writer.connection);
         const ready = isRefused ? failed(losesDatabases) : withPresentState(writer, this.#parts, image, isContinuation);
         writer.close();
         const appended = ready.ok ? storage.appendImage(term, ready.value) : ready;
-        if (appended.ok) return this.#executed({ ticket, term, frames: [appended.value] });
+        if (appended.ok) return this.#executed({ jobId, term, frames: [appended.value] });
         removeBase(files, dir, image.file);
-        post({ type: "install-refused", ticket, reason: appended.error });
+        post({ type: "install-refused", jobId, reason: appended.error });
       },
       "append-entries": (message) => this.#appendEntries(message),
-      "truncate-from": ({ ticket, from }) => {
+      "truncate-from": ({ jobId, from }) => {
         writer.close();
         storage.truncateFrom(from);
-        post({ type: "truncated", ticket, ...this.#end() });
+        post({ type: "truncated", jobId, ...this.#end() });
       },
-      "install-snapshot": ({ ticket, snapshot, image }) => {
+      "install-snapshot": ({ jobId, snapshot, image }) => {
         writer.close();
         const entryFrames = storage.installSnapshot(snapshot, image);
-        post({ type: "snapshot-installed", ticket, entryFrames, settings: snapshot.settings });
+        post({ type: "snapshot-installed", jobId, entryFrames, settings: snapshot.settings });
       },
       // Saving the hard state can wait for free space, because Raft promises nothing until it is saved.
       "save-hard-state": (message) => {
         const save = (): FromEngine => {
           storage.saveHardState(message.term, message.votedFor);
-          return { type: "hard-state-saved", ticket: message.ticket };
+          return { type: "hard-state-saved", jobId: message.jobId };
         };
         post(unlessDiskFull(save, (reason) => this.#waitForRoom(message, `no room for the hard state: ${reason}`)));
       },
@@ -198,7 +198,7 @@ export class EngineWorker {
         this.#commitMark.save(mark, storage.log.table);
         post({ type: "commit-marked" });
       },
-      "read-entries": ({ ticket, from, through, bytesMax, isForOlderRelease = false }) => {
+      "read-entries": ({ jobId, from, through, bytesMax, isForOlderRelease = false }) => {
         const read = isForOlderRelease
           ? storage.readOlderEntries(from, through, bytesMax)
           : storage.readEntries(from, through, bytesMax);
@@ -206,11 +206,11 @@ export class EngineWorker {
           post({ type: "log-compacted", logStart: storage.logStart });
           if (storage.logStart < from) post({ type: "want-checkpoint" });
         }
-        if (read === "compacted") post({ type: "entries", ticket, entries: null });
-        else post({ type: "entries", ticket, entries: read }, [read.bytes.buffer]);
+        if (read === "compacted") post({ type: "entries", jobId, entries: null });
+        else post({ type: "entries", jobId, entries: read }, [read.bytes.buffer]);
       },
-      "describe-snapshot": ({ ticket, at }) =>
-        post({ type: "snapshot-described", ticket, snapshot: storage.describeSnapshot(at) }),
+      "describe-snapshot": ({ jobId, at }) =>
+        post({ type: "snapshot-described", jobId, snapshot: storage.describeSnapshot(at) }),
       "share-entries": ({ isOn }) => storage.shareEntries(isOn),
       "keep-differences": ({ scope }) => {
         storage.writerStore.differenceScope = scope;
@@ -274,11 +274,11 @@ export class EngineWorker {
     await this.#repair;
   }
 
-  #finishGroup({ ticket, term, lastIndex, wasFull }: BegunGroup, { frames, answers, results }: GroupResult): void {
+  #finishGroup({ jobId, term, lastIndex, wasFull }: BegunGroup, { frames, answers, results }: GroupResult): void {
     const { fullReason } = this.#storage.room;
     if (fullReason !== null && !wasFull) this.#parts.post({ type: "disk-full", reason: fullReason, isWaiting: false });
     mustAppend(this.#tail.finishGroup(term, lastIndex));
-    this.#executed({ ticket, term, frames, results, answers });
+    this.#executed({ jobId, term, frames, results, answers });
     this.#recycler.check((sqlite) => this.#writer.renew(sqlite));
   }
 
@@ -294,7 +294,7 @@ export class EngineWorker {
   }
 
   #appendEntries(message: Extract<ToEngine, { type: "append-entries" }>): void {
-    const { ticket, truncateFrom, from, bytes } = message;
+    const { jobId, truncateFrom, from, bytes } = message;
     const storage = this.#storage;
     const { post, appendsPosted } = this.#parts;
     this.#writer.close();
@@ -306,11 +306,11 @@ export class EngineWorker {
     if (!appended.ok) {
       this.#tail.sync();
       const { error: reason } = appended;
-      if (typeof reason === "string") post({ type: "append-refused", ticket, ...this.#end(), reason });
+      if (typeof reason === "string") post({ type: "append-refused", jobId, ...this.#end(), reason });
       else post(this.#waitForRoom(message, reason.fullDisk));
       return;
     }
-    this.#tail.appended(ticket, from, appended.value);
+    this.#tail.appended(jobId, from, appended.value);
     freeIfLong(bytes);
     const waits = this.#tail.waiting < unsyncedMax && hasMoreAppends(appendsPosted, this.#appends);
     if (!waits) this.#tail.sync();

@@ -243,7 +243,7 @@ export class InlineWriter {
   }
 
   /** Appends the leader's entries, or returns false if the engine thread has to. `sync` posts `appended`. */
-  append({ ticket: jobId, truncateFrom, from, bytes, images }: AppendEntries): boolean {
+  append({ jobId, truncateFrom, from, bytes, images }: AppendEntries): boolean {
     const state = this.#leased;
     const { log, appender, known } = state;
     if (log.writer.hasTakenReserve || truncateFrom !== null || images.length > 0 || !this.#isOrdinary(bytes))
@@ -359,7 +359,7 @@ export class InlineWriter {
     const effects = pack(log.table.lastIndex);
     const frames = entryFrames === null ? [] : [entryFrames];
     const kept = answers.length === 0 ? [] : frames.map(({ index }) => ({ index, bytes: answers }));
-    tail.executed({ ticket: jobId, term, frames, answers: kept, results: this.#packer.take(effects) });
+    tail.executed({ jobId, term, frames, answers: kept, results: this.#packer.take(effects) });
     return true;
   }
 

@@ -8,7 +8,7 @@ import { fullError } from "./named-commits.ts";
 type Report<Type> = Omit<Extract<FromEngine, { type: Type }>, "logBytes" | "syncMs">;
 type Executed = Report<"executed">;
 /** The outcome of an operation that appends this node's own entries. */
-export type Written = Pick<Executed, "ticket" | "term"> & Partial<Executed>;
+export type Written = Pick<Executed, "jobId" | "term"> & Partial<Executed>;
 
 /** The engine's `Storage`, or the `EntryAppender` of a write lease. */
 type Appender = Pick<Storage, "log" | "newRows" | "appendNoop" | "versions">;
@@ -58,15 +58,15 @@ export class LogTail {
   executed(written: Written): void {
     const { log, newRows } = this.#appender;
     const entries = log.takeShared();
-    const { ticket, term, frames = [], results = noResults, settings = null } = written;
+    const { jobId, term, frames = [], results = noResults, settings = null } = written;
     let { answers = [] } = written;
     if (entries !== null) {
-      this.#ports.post({ type: "logged", ticket, term, entries, answers }, [entries.bytes.buffer]);
+      this.#ports.post({ type: "logged", jobId, term, entries, answers }, [entries.bytes.buffer]);
       answers = [];
     }
     this.#unsynced.push({
       type: "executed",
-      ticket,
+      jobId,
       term,
       lastIndex: log.table.lastIndex,
       frames,
@@ -80,11 +80,11 @@ export class LogTail {
   }
 
   /** Reports the leader's entries from `from` on. */
-  appended(ticket: number, from: LogIndex, { frames, answers }: AppendedEntries): void {
+  appended(jobId: number, from: LogIndex, { frames, answers }: AppendedEntries): void {
     const { log, newRows } = this.#appender;
     const { index: lastIndex, term: lastTerm } = log.last;
     const [memberships, settings] = [log.memberships.from(from), log.settings.from(from)];
-    const report = { ticket, lastIndex, lastTerm, frames, answers, memberships, settings, rows: newRows.take() };
+    const report = { jobId, lastIndex, lastTerm, frames, answers, memberships, settings, rows: newRows.take() };
     this.#unsynced.push({ type: "appended", ...report, logBytes: 0, syncMs: 0 });
   }
 

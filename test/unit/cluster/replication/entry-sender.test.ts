@@ -46,13 +46,13 @@ function entriesMessage(first: number, count: number, to = n2, of = 3): AppendEn
 
 class Post {
   readonly sent: { readonly message: Message; readonly batch: EntryPayload | null }[] = [];
-  readonly asked: { readonly ticket: number; readonly from: number; readonly through: number }[] = [];
+  readonly asked: { readonly jobId: number; readonly from: number; readonly through: number }[] = [];
   readonly courier = new EntrySender(
     {
       releaseOf: () => "current",
       send: (message, carried) => this.sent.push({ message, batch: structuredClone(carried) }),
     },
-    ({ ticket, from, through }) => this.asked.push({ ticket, from, through }),
+    ({ jobId, from, through }) => this.asked.push({ jobId, from, through }),
     32 << 20,
   );
 
@@ -96,7 +96,7 @@ describe("cached log entries", () => {
     post.courier.appended(batch(5, 3), term(3));
     post.courier.send(entriesMessage(5, 3, n2, 2));
     expect(post.sent).toEqual([]);
-    expect(post.asked).toEqual([{ ticket: 1, from: 5, through: 7 }]);
+    expect(post.asked).toEqual([{ jobId: 1, from: 5, through: 7 }]);
   });
 });
 

@@ -11,8 +11,8 @@ function leader(options: ConstructorParameters<typeof NodeHarness>[0] = {}): Nod
   return harness;
 }
 
-/** Ticket of the first group or install. The no-op of the term has the one before. */
-const firstTicket = 2;
+/** Job ID of the first group or install. The no-op of the term has the one before. */
+const firstJobId = 2;
 
 const typesOf = (effects: readonly { type: string }[]): string[] => effects.map(({ type }) => type);
 
@@ -85,7 +85,7 @@ describe("writes on a single leader", () => {
     expect(harness.all("release")).toEqual([]);
     expect(harness.stepEngine()).toEqual([
       { type: "commit", through: 2 },
-      { type: "release", ticket: firstTicket },
+      { type: "release", jobId: firstJobId },
     ]);
   });
 
@@ -93,7 +93,7 @@ describe("writes on a single leader", () => {
     const harness = leader();
     harness.write();
     harness.endTurn();
-    expect(harness.stepEngine(false)).toEqual([{ type: "release", ticket: firstTicket }]);
+    expect(harness.stepEngine(false)).toEqual([{ type: "release", jobId: firstJobId }]);
   });
 
   test("a group commit is limited in requests and bytes, and an oversized request runs on its own", () => {
@@ -154,11 +154,9 @@ describe("writes on a single leader", () => {
   test("a database load responds once its log entry commits, or with the reason if storage rejects it", () => {
     const harness = leader();
     const request = harness.newRequest();
-    expect(harness.give({ type: "install", request })).toMatchObject([
-      { type: "install", request, ticket: firstTicket },
-    ]);
+    expect(harness.give({ type: "install", request })).toMatchObject([{ type: "install", request, jobId: firstJobId }]);
     harness.engine.length = 0;
-    const refused = harness.give({ type: "install-refused", ticket: firstTicket, reason: "no room" });
+    const refused = harness.give({ type: "install-refused", jobId: firstJobId, reason: "no room" });
     expect(refused).toEqual([{ type: "refuse-install", request, reason: "no room" }]);
     const again = harness.newRequest();
     harness.give({ type: "install", request: again });
@@ -173,7 +171,7 @@ describe("writes on a single leader", () => {
     expect(refused).toEqual([{ type: "refuse", request: late, reason: "no-leader" }]);
     const request = harness.newRequest();
     const [effect] = harness.give({ type: "change-settings", request, term: now });
-    expect(effect).toEqual({ type: "append-settings", ticket: firstTicket, term: now, request });
+    expect(effect).toEqual({ type: "append-settings", jobId: firstJobId, term: now, request });
     expect(typesOf(harness.stepEngine())).toEqual(["commit", "release"]);
   });
 });

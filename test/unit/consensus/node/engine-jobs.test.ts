@@ -4,10 +4,10 @@ import { type EngineJob, EngineJobs } from "../../../../src/core/consensus/node/
 import type { Epoch } from "../../../../src/core/consensus/raft/mod.ts";
 
 const epoch = 0 as Epoch;
-const own = (ticket: number | null, flight: number): EngineJob => ({
+const own = (jobId: number | null, flight: number): EngineJob => ({
   type: "own",
-  ticket,
-  writeTicket: flight,
+  jobId,
+  writeJobId: flight,
   epoch,
   term: term(1),
   configuration: null,
@@ -15,13 +15,13 @@ const own = (ticket: number | null, flight: number): EngineJob => ({
 
 test("the engine thread's jobs complete in the order in which they were submitted", () => {
   const jobs = new EngineJobs();
-  expect([jobs.newTicket(), jobs.newTicket()]).toEqual([1, 2]);
+  expect([jobs.newJobId(), jobs.newJobId()]).toEqual([1, 2]);
   jobs.add(own(1, 1));
   jobs.add(own(null, 2));
-  jobs.add({ type: "truncate", ticket: 3, epoch });
+  jobs.add({ type: "truncate", jobId: 3, epoch });
   expect(jobs.oldest("own", 1)).toBe(jobs.take("own", 1));
-  expect(jobs.take("own", null).writeTicket).toBe(2);
-  expect(jobs.take("truncate", 3)).toEqual({ type: "truncate", ticket: 3, epoch });
+  expect(jobs.take("own", null).writeJobId).toBe(2);
+  expect(jobs.take("truncate", 3)).toEqual({ type: "truncate", jobId: 3, epoch });
   expect(jobs.length).toBe(0);
 });
 

@@ -20,11 +20,11 @@ beforeEach(() => {
 });
 
 /** Adds a group of this leader (term 2) with this number of entries at the log's end. */
-function flown(ticket: number, entries: number): void {
-  flights.add("group", ticket, [requestId(ticket)]);
-  if (entries > 0) flights.logged(ticket, logIndex(log.length + 1), term(2));
+function flown(jobId: number, entries: number): void {
+  flights.add("group", jobId, [requestId(jobId)]);
+  if (entries > 0) flights.logged(jobId, logIndex(log.length + 1), term(2));
   for (let entry = 0; entry < entries; entry++) log.push(2);
-  flights.executed(ticket, logIndex(log.length));
+  flights.executed(jobId, logIndex(log.length));
 }
 
 const settle = (through: number): readonly NodeEffect[] => {
@@ -33,10 +33,10 @@ const settle = (through: number): readonly NodeEffect[] => {
   return effects;
 };
 
-const lost = (ticket: number) => ({ type: "lose", ticket, reason: "leadership-lost" });
-const dropped = (ticket: number) => [
-  { type: "drop", ticket },
-  { type: "refuse", request: ticket, reason: "no-leader" },
+const lost = (jobId: number) => ({ type: "lose", jobId, reason: "leadership-lost" });
+const dropped = (jobId: number) => [
+  { type: "drop", jobId },
+  { type: "refuse", request: jobId, reason: "no-leader" },
 ];
 
 describe("in-flight writes on a stable leader", () => {
@@ -45,8 +45,8 @@ describe("in-flight writes on a stable leader", () => {
     flown(2, 0);
     expect(settle(5)).toEqual([]);
     expect(settle(6)).toEqual([
-      { type: "release", ticket: 1 },
-      { type: "release", ticket: 2 },
+      { type: "release", jobId: 1 },
+      { type: "release", jobId: 2 },
     ]);
     expect(flights.length).toBe(0);
   });
@@ -79,7 +79,7 @@ describe("in-flight writes after leadership is lost", () => {
     expect([flights.hasOrphans, flights.hasStrongNoop, flights.length]).toEqual([true, false, 1]);
     // The engine still reports jobs that it had before.
     flights.executed(2, logIndex(6));
-    expect(settle(5)).toEqual([{ type: "release", ticket: 1 }]);
+    expect(settle(5)).toEqual([{ type: "release", jobId: 1 }]);
   });
 
   test("an in-flight write is rejected once a new leader commits different entries at its indexes", () => {
@@ -98,7 +98,7 @@ describe("in-flight writes after leadership is lost", () => {
     flights.orphan(effects);
     log.splice(4, 2, 3);
     log.splice(4, 1, 2, 2);
-    expect(settle(6)).toEqual([{ type: "release", ticket: 1 }]);
+    expect(settle(6)).toEqual([{ type: "release", jobId: 1 }]);
   });
 
   test("a group commit's outcome is unknown if only its first log entries survive a leader change", () => {
@@ -123,7 +123,7 @@ describe("in-flight writes after leadership is lost", () => {
     flights.orphan(effects);
     flights.truncateUnsent(9);
     flights.executed(2, logIndex(6));
-    expect(settle(8)).toEqual([{ type: "release", ticket: 1 }]);
+    expect(settle(8)).toEqual([{ type: "release", jobId: 1 }]);
     effects.length = 0;
     flights.truncated(8, effects);
     expect(effects).toEqual([]);
@@ -169,7 +169,7 @@ test("shutdown reports in-flight writes as having an unknown outcome, and reject
   flights.add("noop", 2, [requestId(2)]);
   flights.abandon(effects);
   expect(effects).toEqual([
-    { type: "lose", ticket: 1, reason: "shutdown" },
+    { type: "lose", jobId: 1, reason: "shutdown" },
     { type: "refuse", request: 2, reason: "stopping" },
   ]);
 });

@@ -48,7 +48,7 @@ class WatchedSimulation {
   readonly open = new Set<RequestId>();
   /** Last log index at the arrival of each strong read. */
   readonly strongFrom = new Map<RequestId, number>();
-  /** Requests of each ticket that has started and has no result. */
+  /** Requests of each job ID that has started and has no result. */
   readonly launched = new Map<number, readonly RequestId[]>();
   #checked = 0;
   #lastReleased = 0;
@@ -163,10 +163,10 @@ class WatchedSimulation {
         case "run-group":
         case "install": {
           const requests = effect.type === "install" ? [effect.request] : effect.requests;
-          expect(effect.ticket, "tickets ascend").toBeGreaterThan(this.#lastLaunched);
-          this.#lastLaunched = effect.ticket;
+          expect(effect.jobId, "jobIds ascend").toBeGreaterThan(this.#lastLaunched);
+          this.#lastLaunched = effect.jobId;
           expect(requests.length).toBeGreaterThan(0);
-          this.launched.set(effect.ticket, requests);
+          this.launched.set(effect.jobId, requests);
           if (effect.type === "install") break;
           for (const request of requests) {
             expect(request, "first come, first served").toBeGreaterThan(this.#lastQueued);
@@ -175,11 +175,11 @@ class WatchedSimulation {
           break;
         }
         case "release": {
-          expect(effect.ticket, "released in order").toBeGreaterThan(this.#lastReleased);
-          this.#lastReleased = effect.ticket;
-          expect(harness.executedTickets.has(effect.ticket), "released after it was executed").toBe(true);
-          const requests = this.launched.get(effect.ticket) ?? [];
-          this.launched.delete(effect.ticket);
+          expect(effect.jobId, "released in order").toBeGreaterThan(this.#lastReleased);
+          this.#lastReleased = effect.jobId;
+          expect(harness.executedJobIds.has(effect.jobId), "released after it was executed").toBe(true);
+          const requests = this.launched.get(effect.jobId) ?? [];
+          this.launched.delete(effect.jobId);
           for (const request of requests) this.#end(request, "a release");
           break;
         }

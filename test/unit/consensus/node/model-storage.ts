@@ -191,7 +191,7 @@ export class ModelStorage {
     switch (job.type) {
       case "save-hard-state":
         this.#hardState = { term: job.term, votedFor: job.votedFor as HardState["votedFor"] };
-        this.#reports.push({ type: "hard-state-saved", ticket: job.ticket });
+        this.#reports.push({ type: "hard-state-saved", jobId: job.jobId });
         break;
       case "share-entries":
         this.#shares = job.isOn;
@@ -200,17 +200,17 @@ export class ModelStorage {
         this.#own(job.term, null, ["no-op"], null);
         break;
       case "append-configuration":
-        this.#own(job.term, job.ticket, ["configuration"], job.configuration);
+        this.#own(job.term, job.jobId, ["configuration"], job.configuration);
         break;
       case "run-group":
-        this.#own(job.term, job.ticket, this.#run(job.requests), null);
+        this.#own(job.term, job.jobId, this.#run(job.requests), null);
         break;
       case "install":
       case "append-settings": {
         const kind = job.type === "install" ? prefix : settingsPrefix;
         if (this.#harness.rng.chance(1, 4))
-          this.#reports.push({ type: "install-refused", ticket: job.ticket, reason: "no room" });
-        else this.#own(job.term, job.ticket, [`${kind}${job.request}`], null);
+          this.#reports.push({ type: "install-refused", jobId: job.jobId, reason: "no room" });
+        else this.#own(job.term, job.jobId, [`${kind}${job.request}`], null);
         break;
       }
       case "store":
@@ -219,7 +219,7 @@ export class ModelStorage {
       case "truncate":
         this.#cut(job.from);
         this.#sync();
-        this.#reports.push({ type: "truncated", ticket: job.ticket, lastIndex: lastOfLog(this.#log).index });
+        this.#reports.push({ type: "truncated", jobId: job.jobId, lastIndex: lastOfLog(this.#log).index });
         break;
       case "restore":
         this.#restore(job);
@@ -246,18 +246,18 @@ export class ModelStorage {
     return entries.map((ids) => `${prefix}${ids.join(",")}`);
   }
 
-  #own(of: ModelEntry["term"], ticket: number | null, bodies: readonly string[], held: Configuration | null): void {
+  #own(of: ModelEntry["term"], jobId: number | null, bodies: readonly string[], held: Configuration | null): void {
     const first = logIndex(lastOfLog(this.#log).index + 1);
     for (const body of bodies) this.#append(of, body, held);
     const { entries } = this.#log;
     const made = entries.slice(entries.length - bodies.length);
     const { index: lastIndex } = lastOfLog(this.#log);
     const lastChain = chainAt(this.#log, lastIndex) ?? "";
-    if (ticket !== null) this.made.set(ticket, { entries: made, lastIndex, lastChain });
+    if (jobId !== null) this.made.set(jobId, { entries: made, lastIndex, lastChain });
     const sizes = made.map(({ body }) => body.length);
-    if (this.#shares && sizes.length > 0) this.#reports.push({ type: "logged", ticket, first, sizes });
+    if (this.#shares && sizes.length > 0) this.#reports.push({ type: "logged", jobId, first, sizes });
     const pagesIndex = made.findLast(changesPages)?.index ?? null;
-    this.#syncing = { type: "executed", ticket, term: of, lastIndex, pagesIndex, logBytes: bytesOf(made) };
+    this.#syncing = { type: "executed", jobId, term: of, lastIndex, pagesIndex, logBytes: bytesOf(made) };
   }
 
   #append(of: ModelEntry["term"], body: string, held: Configuration | null): void {
@@ -267,14 +267,14 @@ export class ModelStorage {
     if (entry !== undefined) this.#harness.entry(entry);
   }
 
-  #store({ ticket, truncateFrom, from, bodies }: Of<"store">): void {
+  #store({ jobId, truncateFrom, from, bodies }: Of<"store">): void {
     if (truncateFrom !== null) this.#cut(truncateFrom);
     assert(lastOfLog(this.#log).index + 1 === from, `entry ${from} follows ${lastOfLog(this.#log).index}`);
     const entries = (bodies as readonly ModelEntry[]).filter(({ index }) => index >= from);
     assert(entries.length > 0, "something is to be stored");
     for (const { term: of, body, configuration } of entries) this.#append(of, body, configuration);
     const pagesIndexes = entries.filter(changesPages).map(({ index }) => index);
-    this.#syncing = { type: "stored", ticket, pagesIndexes, logBytes: bytesOf(entries) };
+    this.#syncing = { type: "stored", jobId, pagesIndexes, logBytes: bytesOf(entries) };
   }
 
   #cut(from: LogIndex): void {
@@ -283,7 +283,7 @@ export class ModelStorage {
     this.#change(cutAt(this.#log, from));
   }
 
-  #restore({ ticket, snapshot }: Of<"restore">): void {
+  #restore({ jobId, snapshot }: Of<"restore">): void {
     const { index, term: of, configuration } = snapshot;
     assert(index > this.#readableFrom, `a snapshot at ${index} is newer than ${this.#readableFrom}`);
     assert(of <= this.#hardState.term, `a snapshot of term ${of}, which is not saved`);
@@ -292,7 +292,7 @@ export class ModelStorage {
     this.#restored = index;
     this.#checkpointIndex = index;
     this.#readableFrom = index;
-    this.#reports.push({ type: "restored", ticket });
+    this.#reports.push({ type: "restored", jobId });
   }
 
   #plan(upTo: LogIndex): LogIndex | null {

@@ -67,7 +67,7 @@ export class NodeHarness {
   readonly readers = new Map<number, number>();
   /** Bases that readers have not confirmed yet. */
   readonly dropping = new Map<number, number>();
-  readonly executedTickets = new Set<number>();
+  readonly executedJobIds = new Set<number>();
   #lastRequest = 0;
   nowMs = 0;
 
@@ -185,13 +185,13 @@ export class NodeHarness {
     if (work === undefined) return [];
     switch (work.type) {
       case "save-hard-state":
-        return this.give({ type: "hard-state-saved", ticket: work.ticket });
+        return this.give({ type: "hard-state-saved", jobId: work.jobId });
       case "append-noop":
       case "append-configuration":
         this.lastIndex++;
         return this.give({
           type: "executed",
-          ticket: work.type === "append-noop" ? null : work.ticket,
+          jobId: work.type === "append-noop" ? null : work.jobId,
           term: work.term,
           lastIndex: logIndex(this.lastIndex),
           pagesIndex: null,
@@ -202,10 +202,10 @@ export class NodeHarness {
       case "append-settings": {
         const isChange = changes && work.type !== "append-settings";
         if (changes) this.lastIndex++;
-        this.executedTickets.add(work.ticket);
+        this.executedJobIds.add(work.jobId);
         return this.give({
           type: "executed",
-          ticket: work.ticket,
+          jobId: work.jobId,
           term: work.term,
           lastIndex: logIndex(this.lastIndex),
           pagesIndex: isChange ? logIndex(this.lastIndex) : null,
@@ -213,16 +213,16 @@ export class NodeHarness {
         });
       }
       case "store": {
-        const { ticket, truncateFrom, from, bodies } = work;
+        const { jobId, truncateFrom, from, bodies } = work;
         if (truncateFrom !== null) this.lastIndex = truncateFrom - 1;
         if (from !== this.lastIndex + 1) throw new Error(`entries from ${from} on, after ${this.lastIndex}`);
         const pagesIndexes = (bodies as readonly LogIndex[]).filter((index) => index >= from);
         this.lastIndex += pagesIndexes.length;
-        return this.give({ type: "stored", ticket, pagesIndexes, logBytes: 100 * pagesIndexes.length });
+        return this.give({ type: "stored", jobId, pagesIndexes, logBytes: 100 * pagesIndexes.length });
       }
       case "truncate":
         this.lastIndex = Math.min(this.lastIndex, work.from - 1);
-        return this.give({ type: "truncated", ticket: work.ticket, lastIndex: logIndex(this.lastIndex) });
+        return this.give({ type: "truncated", jobId: work.jobId, lastIndex: logIndex(this.lastIndex) });
       case "plan-checkpoint":
         this.plannedIndex = work.upTo;
         return this.give({ type: "checkpoint-planned", index: work.upTo });

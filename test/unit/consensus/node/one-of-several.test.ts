@@ -169,10 +169,10 @@ describe("a deposed leader", () => {
     harness.give({ type: "install", request: install });
     appended(2, [1, 1], 0, 1);
     for (const nowMs of [1000, 6000]) harness.give({ type: "time-passed", nowMs });
-    const [{ ticket } = { ticket: 0 }] = harness.all("install");
-    expect(harness.all("lose")).toMatchObject([{ ticket }]);
+    const [{ jobId } = { jobId: 0 }] = harness.all("install");
+    expect(harness.all("lose")).toMatchObject([{ jobId }]);
     harness.engine.shift();
-    harness.give({ type: "install-refused", ticket, reason: "no room" });
+    harness.give({ type: "install-refused", jobId, reason: "no room" });
     expect(harness.all("refuse-install")).toEqual([]);
   });
 

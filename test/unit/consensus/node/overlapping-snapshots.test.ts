@@ -14,8 +14,8 @@ function betweenSnapshots() {
     harness.give({ type: "snapshot-fetched", snapshot });
   }
   const [first, second] = harness.all("restore");
-  harness.give({ type: "restored", ticket: first?.ticket ?? 0 });
-  return { harness, secondTicket: second?.ticket ?? 0 };
+  harness.give({ type: "restored", jobId: first?.jobId ?? 0 });
+  return { harness, secondJobId: second?.jobId ?? 0 };
 }
 
 test("a snapshot keeps its pages and its term if a second one arrives during its installation", () => {
@@ -25,8 +25,8 @@ test("a snapshot keeps its pages and its term if a second one arrives during its
 });
 
 test("a snapshot that is installed during a checkpoint gets its own, which saves its receipts", () => {
-  const { harness, secondTicket } = betweenSnapshots();
-  harness.give({ type: "restored", ticket: secondTicket });
+  const { harness, secondJobId } = betweenSnapshots();
+  harness.give({ type: "restored", jobId: secondJobId });
   harness.give({ type: "checkpoint-planned", index: null });
   expect(harness.all("plan-checkpoint")).toMatchObject([{ upTo: 75 }, { upTo: 83 }]);
 });

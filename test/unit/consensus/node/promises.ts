@@ -112,33 +112,33 @@ export class Promises {
   effect(host: ModelHost, effect: NodeEffect): void {
     switch (effect.type) {
       case "run-group":
-        this.#groupsOf(host).set(effect.ticket, effect.requests);
+        this.#groupsOf(host).set(effect.jobId, effect.requests);
         break;
       case "install":
       case "append-settings":
-        this.#groupsOf(host).set(effect.ticket, [effect.request]);
+        this.#groupsOf(host).set(effect.jobId, [effect.request]);
         break;
       case "commit":
         this.#commit(host, effect.through);
         break;
       case "release":
-        this.#release(host, effect.ticket);
+        this.#release(host, effect.jobId);
         break;
       case "lose":
         this.counts.losses++;
-        for (const request of this.#takeGroup(host, effect.ticket)) this.#end(host, request, writeKinds);
+        for (const request of this.#takeGroup(host, effect.jobId)) this.#end(host, request, writeKinds);
         break;
       case "drop":
         this.counts.drops++;
         // The group's requests are refused one by one.
-        this.#takeGroup(host, effect.ticket);
+        this.#takeGroup(host, effect.jobId);
         break;
       case "refuse":
         this.#refuse(host, effect.request, effect.reason);
         break;
       case "refuse-install":
-        for (const [ticket, requests] of this.#groupsOf(host))
-          if (requests.includes(effect.request)) this.#takeGroup(host, ticket);
+        for (const [jobId, requests] of this.#groupsOf(host))
+          if (requests.includes(effect.request)) this.#takeGroup(host, jobId);
         this.#refuse(host, effect.request, effect.reason);
         break;
       case "run-read":
@@ -194,10 +194,10 @@ export class Promises {
     return groups;
   }
 
-  #takeGroup(host: ModelHost, ticket: number): readonly RequestId[] {
-    const requests = this.#groupsOf(host).get(ticket);
-    assert(requests !== undefined, `${host.id} ends group ${ticket} twice, or never began it`);
-    this.#groupsOf(host).delete(ticket);
+  #takeGroup(host: ModelHost, jobId: number): readonly RequestId[] {
+    const requests = this.#groupsOf(host).get(jobId);
+    assert(requests !== undefined, `${host.id} ends group ${jobId} twice, or never began it`);
+    this.#groupsOf(host).delete(jobId);
     return requests;
   }
 
@@ -243,10 +243,10 @@ export class Promises {
     this.counts.commits++;
   }
 
-  #release(host: ModelHost, ticket: number): void {
-    const requests = this.#takeGroup(host, ticket);
-    const made = host.storage.made.get(ticket);
-    assert(made !== undefined, `${host.id} releases group ${ticket}, which has not run`);
+  #release(host: ModelHost, jobId: number): void {
+    const requests = this.#takeGroup(host, jobId);
+    const made = host.storage.made.get(jobId);
+    assert(made !== undefined, `${host.id} releases group ${jobId}, which has not run`);
     for (const { index, chain } of made.entries)
       assert(this.#committed[index]?.chain === chain, `${host.id} releases entry ${index}, which is not committed`);
     const { lastIndex, lastChain } = made;

@@ -52,17 +52,17 @@ test("the data buffered for uncommitted entries ends up matching the log, howeve
       const ahead = new UncommittedItems<{ index: LogIndex; job: number }>();
       const log: { index: LogIndex; job: number }[] = [];
       const reports: (() => void)[] = [];
-      for (const [ticket, one] of jobs.entries()) {
+      for (const [jobId, one] of jobs.entries()) {
         if (one.type === "add") {
-          const item = { index: logIndex(log.length + 1), job: ticket };
+          const item = { index: logIndex(log.length + 1), job: jobId };
           log.push(item);
-          reports.push(() => ahead.logged(ticket, [item]));
+          reports.push(() => ahead.logged(jobId, [item]));
         } else {
           log.length = Math.max(0, log.length - one.back);
-          ahead.cut(ticket, logIndex(log.length + 1));
-          reports.push(() => ahead.logged(ticket, []));
+          ahead.cut(jobId, logIndex(log.length + 1));
+          reports.push(() => ahead.logged(jobId, []));
         }
-        for (let count = delays[ticket] ?? 0; count > 0; count--) reports.shift()?.();
+        for (let count = delays[jobId] ?? 0; count > 0; count--) reports.shift()?.();
       }
       for (const report of reports) report();
       expect(ahead.take(logIndex(100))).toEqual(log);

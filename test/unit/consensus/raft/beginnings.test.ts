@@ -36,14 +36,14 @@ describe("bootstrap", () => {
       { type: "became" },
       { type: "append-own", term: 1, configuration: members(s1) },
     ]);
-    raft.step({ type: "hard-state-saved", ticket: 1 as never });
+    raft.step({ type: "hard-state-saved", jobId: 1 as never });
     const index = logIndex(1);
     const entries = { ...rangeOfTerms(1, [1]), configurations: [{ index, configuration: members(s1) }] };
     raft.step({ type: "appended", epoch: 0 as never, entries });
     expect(raft.step({ type: "tick" })).toEqual([]);
     const done = raft.step({ type: "persisted", epoch: 0 as never, index });
     expect(done.map(({ type }) => type)).toEqual(["save-hard-state", "became", "completed"]);
-    expect(raft.step({ type: "hard-state-saved", ticket: 2 as never })[0]).toMatchObject({ role: "leader", term: 2 });
+    expect(raft.step({ type: "hard-state-saved", jobId: 2 as never })[0]).toMatchObject({ role: "leader", term: 2 });
   });
 
   test("bootstrap is rejected without a voter, a second time, or on a node that is already a member", () => {

@@ -65,7 +65,7 @@ export class OneServer {
   readonly raft: Raft;
   /** All outputs since the start or the last `forget`. */
   outputs: RaftOutput[] = [];
-  #nextTicket = 1;
+  #nextJobId = 1;
   #epoch = 0 as Epoch;
   #last: number;
 
@@ -149,11 +149,11 @@ export class OneServer {
 
   /** Reports the hard state as saved. Messages that waited for it count as sent. */
   save(): this {
-    const saves = this.all("save-hard-state").filter((save) => save.ticket >= this.#nextTicket);
+    const saves = this.all("save-hard-state").filter((save) => save.jobId >= this.#nextJobId);
     for (const save of saves) {
-      this.#nextTicket = save.ticket + 1;
+      this.#nextJobId = save.jobId + 1;
       for (const message of save.thenSend) this.outputs.push({ type: "send", message });
-      this.step({ type: "hard-state-saved", ticket: save.ticket });
+      this.step({ type: "hard-state-saved", jobId: save.jobId });
     }
     return this;
   }

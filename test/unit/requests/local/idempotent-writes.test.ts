@@ -55,8 +55,8 @@ beforeEach(() => {
   keyed = new IdempotentWrites(host);
 });
 
-const run = async (ticket = tokenOf(), caller: Caller = new Caller(), work = workWith()): Promise<string> =>
-  outputOf(await keyed.run(work, ticket, caller));
+const run = async (attempt = tokenOf(), caller: Caller = new Caller(), work = workWith()): Promise<string> =>
+  outputOf(await keyed.run(work, attempt, caller));
 
 /** Completes the current write, and logs an entry with its ID if it changed something. */
 function executed(index: number | null, text = answerText): void {

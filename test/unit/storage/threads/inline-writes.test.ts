@@ -28,7 +28,7 @@ const lease: WriteLease = {
 };
 const append = (bytes: number): ToEngine => ({
   type: "append-entries",
-  ticket: 1,
+  jobId: 1,
   truncateFrom: null,
   from: logIndex(10),
   bytes: new Uint8Array(bytes),

@@ -23,7 +23,7 @@ async function tell<Type extends FromEngine["type"]>(
 /** An engine that has nothing in its log yet. */
 async function emptyNode(): Promise<SmallNode> {
   const node = await SmallNode.startInMemory();
-  await tell(node, { type: "truncate-from", ticket: 0, from: logIndex(1) }, "truncated");
+  await tell(node, { type: "truncate-from", jobId: 0, from: logIndex(1) }, "truncated");
   node.committed = logIndex(0);
   return node;
 }
@@ -33,7 +33,7 @@ async function append(
   { first, bytes }: EntryBatch,
   truncateFrom: LogIndex | null = null,
 ): Promise<void> {
-  const message = { type: "append-entries", ticket: 5, truncateFrom, from: first, bytes, images: [] } as const;
+  const message = { type: "append-entries", jobId: 5, truncateFrom, from: first, bytes, images: [] } as const;
   const appended = await tell(node, message, "appended");
   if (truncateFrom !== null) node.frames = node.frames.filter(({ index }) => index < truncateFrom);
   node.frames.push(...appended.frames);
@@ -50,7 +50,7 @@ async function ask(node: SmallNode, sql: string): Promise<string> {
 async function entriesFrom(node: SmallNode, from: number): Promise<EntryBatch | null> {
   const message = {
     type: "read-entries",
-    ticket: 1,
+    jobId: 1,
     from: logIndex(from),
     through: node.committed,
     bytesMax: 1e7,
@@ -63,7 +63,7 @@ test("a write that changes nothing appends a log entry in a cluster, but not on 
   await node.execute({ sql: ["CREATE TABLE t(x)"] });
   const run = async (...sql: string[]) => {
     const { packed: requests } = packRequests([node.request({ sql })]);
-    return (await tell(node, { type: "run-group", ticket: 9, term: term(1), requests }, "executed")).lastIndex;
+    return (await tell(node, { type: "run-group", jobId: 9, term: term(1), requests }, "executed")).lastIndex;
   };
   expect(await run("UPDATE t SET x = 1")).toBe(2);
   node.engine.post({ type: "share-entries", isOn: true });
@@ -77,10 +77,10 @@ test("entries replicate between engine threads, and an old leader's extra entrie
   const follower = await emptyNode();
   await leader.execute({ sql: ["CREATE TABLE t(x)"] });
   leader.engine.post({ type: "share-entries", isOn: true });
-  leader.engine.post({ type: "append-configuration", ticket: 7, term: term(1), body: Uint8Array.of(1, 2) });
+  leader.engine.post({ type: "append-configuration", jobId: 7, term: term(1), body: Uint8Array.of(1, 2) });
   const logged = await leader.engine.next("logged", "want-spare");
   const executed = await leader.engine.next("executed");
-  expect([logged.ticket, logged.entries.first, executed.ticket, executed.lastIndex]).toEqual([7, 3, 7, 3]);
+  expect([logged.jobId, logged.entries.first, executed.jobId, executed.lastIndex]).toEqual([7, 3, 7, 3]);
   leader.engine.post({ type: "share-entries", isOn: false });
   const old = await entriesFrom(leader, 1);
   if (old === null) throw new Error("compacted");
@@ -110,7 +110,7 @@ test("a settings entry replicates, survives a restart, and does not affect last_
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   await leader.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(1)"] });
-  const change = { type: "append-settings", ticket: 7, term: term(1), change: { capture: true } } as const;
+  const change = { type: "append-settings", jobId: 7, term: term(1), change: { capture: true } } as const;
   const { settings, lastIndex, frames } = await tell(leader, change, "executed");
   expect([settings?.index, lastIndex, frames]).toEqual([3, 3, []]);
   const [answer] = await leader.execute({ sql: ["DELETE FROM t WHERE x = 5"] });
@@ -131,8 +131,8 @@ test("a follower syncs consecutive appends together, and handles other messages 
     if (batch !== null) batches.push(batch);
   }
   const answers = () => follower.engine.takeAll().flatMap((one) => (one.type === "appended" ? [one] : []));
-  const post = ({ first, bytes }: EntryBatch, ticket: number): void =>
-    follower.engine.post({ type: "append-entries", ticket, truncateFrom: null, from: first, bytes, images: [] });
+  const post = ({ first, bytes }: EntryBatch, jobId: number): void =>
+    follower.engine.post({ type: "append-entries", jobId, truncateFrom: null, from: first, bytes, images: [] });
   const [first, second, third] = batches;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three batches");
   // The main thread has posted two appends by the time the engine receives the first.
@@ -142,7 +142,7 @@ test("a follower syncs consecutive appends together, and handles other messages 
   expect(answers()).toEqual([]);
   post(second, 2);
   const both = answers();
-  expect(both.map(({ ticket, lastIndex }) => [ticket, lastIndex])).toEqual([
+  expect(both.map(({ jobId, lastIndex }) => [jobId, lastIndex])).toEqual([
     [1, 2],
     [2, 3],
   ]);
@@ -151,10 +151,10 @@ test("a follower syncs consecutive appends together, and handles other messages 
   countAppend(follower.appendsPosted);
   post(third, 3);
   expect(answers()).toEqual([]);
-  follower.engine.post({ type: "save-hard-state", ticket: 4, term: term(1), votedFor: null });
+  follower.engine.post({ type: "save-hard-state", jobId: 4, term: term(1), votedFor: null });
   expect(follower.engine.takeAll()).toMatchObject([
-    { type: "appended", ticket: 3, lastIndex: 4 },
-    { type: "hard-state-saved", ticket: 4 },
+    { type: "appended", jobId: 3, lastIndex: 4 },
+    { type: "hard-state-saved", jobId: 4 },
   ]);
 });
 
@@ -166,7 +166,7 @@ test("the engine thread rejects entries that don't continue its log, and leaves 
   if (batch === null) throw new Error("compacted");
   const message = {
     type: "append-entries",
-    ticket: 3,
+    jobId: 3,
     truncateFrom: null,
     from: logIndex(2),
     bytes: batch.bytes,
@@ -188,24 +188,24 @@ test("a follower with a full disk queues the leader's entries, and appends them 
   const order = { type: "append-entries", truncateFrom: null, images: [] } as const;
   const half = batch.sizes.subarray(0, 4).reduce((sum, size) => sum + size, 0);
   follower.files.roomBytes = 0;
-  const first = { ...order, ticket: 5, from: logIndex(1), bytes: bytes.slice(0, half) };
+  const first = { ...order, jobId: 5, from: logIndex(1), bytes: bytes.slice(0, half) };
   expect((await tell(follower, first, "disk-full")).reason).toMatch("no room for the log");
-  follower.engine.post({ ...order, ticket: 6, from: logIndex(5), bytes: bytes.slice(half) });
-  follower.engine.post({ type: "save-hard-state", ticket: 7, term: term(2), votedFor: null });
+  follower.engine.post({ ...order, jobId: 6, from: logIndex(5), bytes: bytes.slice(half) });
+  follower.engine.post({ type: "save-hard-state", jobId: 7, term: term(2), votedFor: null });
   expect((await tell(follower, { type: "plan-checkpoint", upTo: logIndex(1) }, "checkpoint-plan")).command).toBeNull();
   await tell(follower, { type: "try-again" }, "disk-full");
   follower.files.roomBytes = Number.POSITIVE_INFINITY;
   const appended = await tell(follower, { type: "try-again" }, "appended");
-  expect([appended.ticket, appended.lastIndex]).toEqual([5, 4]);
+  expect([appended.jobId, appended.lastIndex]).toEqual([5, 4]);
   expect((await follower.engine.next("appended", ...passing)).lastIndex).toBe(batch.sizes.length);
-  expect((await follower.engine.next("hard-state-saved", ...passing)).ticket).toBe(7);
+  expect((await follower.engine.next("hard-state-saved", ...passing)).jobId).toBe(7);
   await follower.engine.next("disk-free", ...passing);
   // The engine can stop while entries wait for space, because it has not acknowledged them.
   follower.files.roomBytes = 0;
   await leader.execute({ sql: ["INSERT INTO t VALUES(randomblob(900000))"] });
   const more = await entriesFrom(leader, batch.sizes.length + 1);
   if (more === null) throw new Error("compacted");
-  await tell(follower, { ...order, ticket: 8, from: more.first, bytes: more.bytes }, "disk-full");
+  await tell(follower, { ...order, jobId: 8, from: more.first, bytes: more.bytes }, "disk-full");
   await follower.stop();
 });
 
@@ -217,14 +217,14 @@ test("saving the term waits and succeeds on retry if overwriting the hard state 
   files.onChange = (what) => {
     if (/^write .*hard-state/.test(what)) throw new FileError("ENOSPC", "no space left on device");
   };
-  const save = { type: "save-hard-state", ticket: 1, term: term(2), votedFor: "a" } as const;
+  const save = { type: "save-hard-state", jobId: 1, term: term(2), votedFor: "a" } as const;
   const reason = "no room for the hard state: ENOSPC: no space left on device";
   expect((await tell(node, save, "disk-full")).reason).toBe(reason);
-  node.engine.post({ ...save, ticket: 2, term: term(3) });
+  node.engine.post({ ...save, jobId: 2, term: term(3) });
   await tell(node, { type: "try-again" }, "disk-full");
   files.onChange = () => {};
-  expect((await tell(node, { type: "try-again" }, "hard-state-saved")).ticket).toBe(1);
-  expect((await node.engine.next("hard-state-saved", ...passing)).ticket).toBe(2);
+  expect((await tell(node, { type: "try-again" }, "hard-state-saved")).jobId).toBe(1);
+  expect((await node.engine.next("hard-state-saved", ...passing)).jobId).toBe(2);
   await node.engine.next("disk-free", ...passing);
   await node.stop();
 });
@@ -252,7 +252,7 @@ test.each([false, true])(
     await leader.execute({ sql: ["INSERT INTO t(x) VALUES('last')"] });
     expect(await entriesFrom(leader, 3)).toBe(null);
     const at = leader.committed;
-    const { snapshot } = await tell(leader, { type: "describe-snapshot", ticket: 1, at }, "snapshot-described");
+    const { snapshot } = await tell(leader, { type: "describe-snapshot", jobId: 1, at }, "snapshot-described");
     if (snapshot === null) throw new Error("no snapshot");
     let bytes = 0;
     follower.background.post({ type: "fetch-begin", id: 9, shape: snapshot });
@@ -270,7 +270,7 @@ test.each([false, true])(
       } else if (image !== null) {
         const installed = await tell(
           follower,
-          { type: "install-snapshot", ticket: 2, snapshot, image },
+          { type: "install-snapshot", jobId: 2, snapshot, image },
           "snapshot-installed",
         );
         follower.frames.push(installed.entryFrames);
@@ -309,7 +309,7 @@ test("a follower fetches a loaded database file from the leader before it append
   if (done.type !== "fetch-done") throw new Error(done.type);
   const message = {
     type: "append-entries",
-    ticket: 3,
+    jobId: 3,
     truncateFrom: null,
     from: logIndex(1),
     bytes: batch.bytes,

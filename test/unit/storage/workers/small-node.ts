@@ -58,7 +58,7 @@ export class SmallNode {
   /** The last index whose frames each reader has received. */
   readonly #known = new WeakMap<Reader, LogIndex>();
   #requests = 0;
-  #ticket = 0;
+  #jobId = 0;
 
   readonly #segmentBytes: number;
 
@@ -112,7 +112,7 @@ export class SmallNode {
     const recovered = await this.engine.next("recovered", "want-spare");
     this.base = recovered.base;
     this.frames = [...recovered.frames];
-    this.engine.post({ type: "save-hard-state", ticket: 0, term: firstTerm, votedFor: "me" });
+    this.engine.post({ type: "save-hard-state", jobId: 0, term: firstTerm, votedFor: "me" });
     await this.engine.next("hard-state-saved", "want-spare");
     this.engine.post({ type: "append-noop", term: firstTerm });
     const noop = await this.engine.next("executed", "want-spare");
@@ -189,7 +189,7 @@ export class SmallNode {
   async #write(requests: readonly WorkRequest[]): Promise<UnpackedResult[]> {
     this.engine.post({
       type: "run-group",
-      ticket: ++this.#ticket,
+      jobId: ++this.#jobId,
       term: firstTerm,
       requests: packRequests(requests).packed,
     });
@@ -199,7 +199,7 @@ export class SmallNode {
   /** Turns change capture on or off. */
   async capture(isOn: boolean): Promise<void> {
     const change = { capture: isOn };
-    this.engine.post({ type: "append-settings", ticket: ++this.#ticket, term: firstTerm, change });
+    this.engine.post({ type: "append-settings", jobId: ++this.#jobId, term: firstTerm, change });
     await this.#executed();
   }
 
@@ -223,7 +223,7 @@ export class SmallNode {
     const checked = await this.background.receive();
     if (checked.type === "upload-refused") return checked.reason;
     if (checked.type !== "upload-checked") return checked.type;
-    this.engine.post({ type: "install", ticket: ++this.#ticket, term: firstTerm, image: checked.image });
+    this.engine.post({ type: "install", jobId: ++this.#jobId, term: firstTerm, image: checked.image });
     await this.#executed();
     return null;
   }

@@ -100,7 +100,7 @@ test.each(["engine", "inline writer"])(
     node.engine.post({ type: "share-entries", isOn: true });
     if (writer === "engine") {
       const requests = packRequests([node.request(unchanged)]).packed;
-      node.engine.post({ type: "run-group", ticket: 7, term: term(1), requests });
+      node.engine.post({ type: "run-group", jobId: 7, term: term(1), requests });
       output.push(await node.engine.next("executed", "want-spare", "logged"));
     } else await during(() => expect(run(unchanged)).toBe(true));
     expect(output.at(-1)).toMatchObject({ type: "executed", lastIndex, frames: [] });
@@ -273,7 +273,7 @@ describe("the main-thread writer", () => {
     const last = node.committed;
     const found: unknown[] = [];
     for (const index of [last - 1, last]) {
-      node.engine.post({ type: "read-entries", ticket: 1, from: logIndex(index), through: last, bytesMax: 1 });
+      node.engine.post({ type: "read-entries", jobId: 1, from: logIndex(index), through: last, bytesMax: 1 });
       const { entries } = await node.engine.next("entries", "want-spare");
       const entry = entries && verifyWireEntry(entries.bytes, 0, hasher, (pgno, page) => pageHash(hasher, pgno, page));
       if (entry === null || !("pages" in entry)) throw new Error("an entry of pages");
@@ -421,9 +421,9 @@ describe("the main-thread writer", () => {
     await other.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
     other.engine.post({ type: "share-entries", isOn: true });
     const request = packRequests([other.request({ ...insert("theirs"), forwardId: 5n })]);
-    other.engine.post({ type: "run-group", ticket: 1, term: term(1), requests: request.packed });
+    other.engine.post({ type: "run-group", jobId: 1, term: term(1), requests: request.packed });
     const { entries } = await other.engine.next("logged", "want-spare");
-    const message = { type: "append-entries", ticket: 3, truncateFrom: null, images: [] } as const;
+    const message = { type: "append-entries", jobId: 3, truncateFrom: null, images: [] } as const;
     const from = entries.first;
     await during(() => {
       expect(inline.append({ ...message, from: logIndex(from + 1), bytes: entries.bytes })).toBe(false);
@@ -432,7 +432,7 @@ describe("the main-thread writer", () => {
       expect(inline.append({ ...message, from, bytes: entries.bytes })).toBe(true);
       expect(output).toEqual([]);
     });
-    expect(output).toEqual([expect.objectContaining({ type: "appended", ticket: 3, lastIndex: from, lastTerm: 1 })]);
+    expect(output).toEqual([expect.objectContaining({ type: "appended", jobId: 3, lastIndex: from, lastTerm: 1 })]);
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
@@ -447,11 +447,11 @@ describe("the main-thread writer", () => {
     await other.execute({ sql: [many] });
     other.engine.post({ type: "share-entries", isOn: true });
     const request = packRequests([other.request({ sql: ["UPDATE t SET n = 0 WHERE id % 50 = 0"] })]);
-    other.engine.post({ type: "run-group", ticket: 1, term: term(1), requests: request.packed });
+    other.engine.post({ type: "run-group", jobId: 1, term: term(1), requests: request.packed });
     const { entries } = await other.engine.next("logged", "want-spare");
     expect(entries.bytes.length).toBeLessThan(16 * 1024);
     expect(entries.sizes[0]).toBeGreaterThan(128 * 1024);
-    const message = { type: "append-entries", ticket: 3, truncateFrom: null, images: [] } as const;
+    const message = { type: "append-entries", jobId: 3, truncateFrom: null, images: [] } as const;
     await during(() => expect(inline.append({ ...message, from: entries.first, bytes: entries.bytes })).toBe(false));
   });
 });

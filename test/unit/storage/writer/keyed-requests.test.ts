@@ -128,7 +128,7 @@ describe("the engine thread's reports of stored replies", () => {
 
   async function run<Type extends "logged" | "executed">(type: Type, ...asks: Ask[]) {
     const requests = packRequests(asks.map((ask) => node.request(ask))).packed;
-    node.engine.post({ type: "run-group", ticket: 99, term: term(1), requests });
+    node.engine.post({ type: "run-group", jobId: 99, term: term(1), requests });
     return node.engine.next(type, "want-spare");
   }
   const next = <Type extends FromEngine["type"]>(type: Type) => node.engine.next(type, "want-spare");
@@ -158,12 +158,12 @@ describe("the engine thread's reports of stored replies", () => {
     const expected = [`3: 1 ${written(1)}`, `${last}: 2 json {"results":[{"last_insert_id":201,"rows_affected":200}]}`];
     expect(told([...first.answers, ...second.answers])).toEqual(expected);
 
-    const ask = { type: "read-entries", ticket: 1, from: logIndex(1), through: logIndex(last), bytesMax: 1e8 } as const;
+    const ask = { type: "read-entries", jobId: 1, from: logIndex(1), through: logIndex(last), bytesMax: 1e8 } as const;
     node.engine.post(ask);
     const { entries } = await next("entries");
     if (entries === null) throw new Error("compacted");
     const follower = await SmallNode.startInMemory();
-    const cut = { ticket: 5, truncateFrom: logIndex(1), from: logIndex(1) };
+    const cut = { jobId: 5, truncateFrom: logIndex(1), from: logIndex(1) };
     follower.engine.post({ type: "append-entries", ...cut, bytes: entries.bytes, images: [] });
     const appended = await follower.engine.next("appended", "want-spare");
     expect(told(appended.answers)).toEqual(expected);
