@@ -30,7 +30,7 @@ export interface ActivityRow {
   readonly sql: string;
 }
 
-/** `link` is equal in the follower's and the leader's row of a forwarded request. It is passed between nodes, but not to clients. */
+/** `link` is a forwarded request's correlation ID, under the name by which released nodes pass it to each other. Clients don't get it. */
 export type LinkedActivityRow = ActivityRow & { readonly link: string | null };
 
 export interface NodeActivity {
@@ -50,7 +50,7 @@ export type EndOutcome =
   | { readonly type: "unknown"; readonly reason: string };
 
 /** Ends the other node's half of a forwarded request. Null means that the node can't be asked at all, such as an older release. */
-export type EndRemotely = (address: string, link: string) => Promise<EndOutcome | null>;
+export type EndRemotely = (address: string, correlationId: string) => Promise<EndOutcome | null>;
 
 /** One node's activity. Neither method needs the writer or a reader. */
 export interface LocalActivity {

@@ -2,13 +2,13 @@
  * Tells a dead connection from a slow one.
  *
  * A connection that hears nothing sends pings, and is given up if it stays silent. On a slow link, a ping may wait behind minutes of
- * data, so the receiver of that data sends pongs without being asked. These receipts also say whether the link is congested, which means
+ * data, so the receiver of that data sends pongs without being asked. These progress reports also say whether the link is congested, which means
  * that a single frame is taking long to arrive. All connections of a node may share the buffer of that link, so all of them tolerate a
  * longer silence while one is congested.
  */
 import { slowestLinkBytesPerMs } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import type { Receipt } from "../wire/mod.ts";
+import type { ProgressReport } from "../wire/mod.ts";
 
 export const checkIntervalMs = 1000;
 /** The silence that any connection tolerates during congestion. */
@@ -17,8 +17,8 @@ export const congestedSilenceMs = 30_000;
 const slowFrameMs = 250;
 /** Congestion is over after this long without a sign of it. */
 const congestionMs = 3000;
-/** Without congestion, a receipt is due after a check interval and this much data, so that heartbeats alone cause none. */
-const receiptBytesMin = 4096;
+/** Without congestion, a report is due after a check interval and this much data, so that heartbeats alone cause none. */
+const reportBytesMin = 4096;
 
 /** A frame must have arrived in this many further pieces before its rate says anything about the link. */
 const ratePiecesMin = 3;
@@ -98,7 +98,7 @@ export class Liveness {
   #completeFrame: ArrivingFrame | null = null;
   #pongedAtMs: number;
   #bytesSincePong = 0;
-  /** For each unanswered ping, the bytes that were sent before it. Null once the peer is known to send receipts. */
+  /** For each unanswered ping, the bytes that were sent before it. Null once the peer is known to send progress reports. */
   #pingOffsets: number[] | null = [];
   #confirmedBytes = 0;
 
@@ -131,14 +131,14 @@ export class Liveness {
   }
 
   /** `isChecked` is false if the peer doesn't check this connection, and so needs to hear only of congestion. */
-  isReceiptDue(nowMs: number, isChecked: boolean): boolean {
+  isReportDue(nowMs: number, isChecked: boolean): boolean {
     const sincePongMs = nowMs - this.#pongedAtMs;
     if (this.#isFrameSlow(nowMs)) return sincePongMs >= slowFrameMs;
-    return isChecked && sincePongMs >= checkIntervalMs && this.#bytesSincePong >= receiptBytesMin;
+    return isChecked && sincePongMs >= checkIntervalMs && this.#bytesSincePong >= reportBytesMin;
   }
 
   /** Records that a pong is being sent, and returns its content. */
-  pong(nowMs: number): Receipt {
+  pong(nowMs: number): ProgressReport {
     this.#pongedAtMs = nowMs;
     this.#bytesSincePong = 0;
     const isCongested = this.#isFrameSlow(nowMs);
@@ -146,16 +146,16 @@ export class Liveness {
   }
 
   /** Like `pong`, for the ping that has just arrived. If that was a large probe, its rate lets the peer pace even its first entries. */
-  answerPing(nowMs: number): Receipt {
+  answerPing(nowMs: number): ProgressReport {
     const ping = this.#completeFrame;
     const isSlow = ping !== null && nowMs - ping.sinceMs >= slowProbeMs;
     return { ...this.pong(nowMs), bytesPerMs: isSlow ? ping.takeRate() : null };
   }
 
-  pongReceived(receipt: Receipt | null): void {
-    if (receipt !== null) this.#pingOffsets = null;
+  pongReceived(report: ProgressReport | null): void {
+    if (report !== null) this.#pingOffsets = null;
     this.#confirmedBytes = this.#pingOffsets?.shift() ?? this.#confirmedBytes;
-    if (receipt?.isCongested === true) this.#congested();
+    if (report?.isCongested === true) this.#congested();
   }
 
   /** Called once per check interval, with the bytes given to the socket so far, and those of them that it still holds. */
@@ -177,7 +177,7 @@ export class Liveness {
   #toleratedMs(sentBytes: number): number {
     const silenceMs = this.#nodeCongestion.isPresent ? congestedSilenceMs : this.#silenceMaxMs;
     if (this.#pingOffsets === null || this.#silentElsewhereMs >= silenceMs) return silenceMs;
-    // The peer is alive, but sends no receipts, as up to 0.5.0. It can't answer before it has read everything that precedes the ping.
+    // The peer is alive, but sends no progress reports, as up to 0.5.0. It can't answer before it has read everything that precedes the ping.
     const aheadBytes = (this.#pingOffsets[0] ?? sentBytes) - this.#confirmedBytes;
     return silenceMs + aheadBytes / slowestLinkBytesPerMs;
   }

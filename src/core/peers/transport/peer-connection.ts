@@ -1,9 +1,9 @@
 import { assert, type Hasher, isOutboundAddress, type NodeId } from "../../base/mod.ts";
 import type { Clock, Compression, PeerSocket, PeerSocketEvents, Timers } from "../../ports/mod.ts";
 import {
-  decodeReceipt,
+  decodeProgressReport,
+  encodeProgressReport,
   encodeReasonCode,
-  encodeReceipt,
   FrameReader,
   FrameWriter,
   frameBytesMax,
@@ -314,7 +314,7 @@ export class PeerConnection implements PeerSocketEvents {
   /** Tells the peer that its data is arriving, and this node that the peer is sending. */
   #reportProgress(nowMs: number): void {
     if (this.#peer === null) return;
-    if (this.#liveness.isReceiptDue(nowMs, this.#isChecked)) this.#pong();
+    if (this.#liveness.isReportDue(nowMs, this.#isChecked)) this.#pong();
     if (!this.#reader.isInsideFrame) return;
     this.#liveness.frameIncomplete(nowMs);
     if (nowMs - this.#reportedAtMs < arrivingIntervalMs) return;
@@ -323,7 +323,7 @@ export class PeerConnection implements PeerSocketEvents {
   }
 
   #pong(): void {
-    this.#writeSoon(pong, encodeReceipt(this.#liveness.pong(this.#receivedAtMs)));
+    this.#writeSoon(pong, encodeProgressReport(this.#liveness.pong(this.#receivedAtMs)));
   }
 
   #measure(chunkBytes: number): void {
@@ -352,16 +352,16 @@ export class PeerConnection implements PeerSocketEvents {
     if (unpacked.value === speedReports.fast) this.#speedReported("fast");
     else if (unpacked.value === speedReports.slow) this.#speedReported("slow");
     else if (unpacked.value === ping)
-      this.#writeSoon(pong, encodeReceipt(this.#liveness.answerPing(this.#receivedAtMs)));
+      this.#writeSoon(pong, encodeProgressReport(this.#liveness.answerPing(this.#receivedAtMs)));
     else if (unpacked.value === pong) this.#receivePong(tail);
     else return this.#events.frame(unpacked.value, tail);
     return null;
   }
 
   #receivePong(tail: Uint8Array): void {
-    const receipt = decodeReceipt(tail);
-    this.#liveness.pongReceived(receipt);
-    if (receipt !== null && receipt.bytesPerMs !== null) this.#pacer.reported(receipt.bytesPerMs);
+    const report = decodeProgressReport(tail);
+    this.#liveness.pongReceived(report);
+    if (report !== null && report.bytesPerMs !== null) this.#pacer.reported(report.bytesPerMs);
   }
 
   #receiveHello(head: unknown, tail: Uint8Array): void {

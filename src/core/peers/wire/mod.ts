@@ -68,6 +68,7 @@ export {
 } from "./hello.ts";
 export { type DecodedMessage, decodeMessage, encodeMessage } from "./message-codec.ts";
 export { isPlainHead } from "./plain-head.ts";
+export { decodeProgressReport, encodeProgressReport, type ProgressReport } from "./progress-report.ts";
 export {
   decodeReasonCode,
   encodeReasonCode,
@@ -76,5 +77,4 @@ export {
   reasonOfFailure,
   reasonTexts,
 } from "./reasons.ts";
-export { decodeReceipt, encodeReceipt, type Receipt } from "./receipt.ts";
 export { decodeTunnelFrame, encodeTunnelFrame, type TunnelFrame } from "./tunnel-frames.ts";

@@ -3,7 +3,13 @@ import type { NodeAddress, StatementsCallName } from "../../peers/wire/mod.ts";
 import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { bodySummary } from "../../sql/request/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
-import { type Activity, type IdempotentWrites, type LocalOperations, linkOf, refusalMsMax } from "../local/mod.ts";
+import {
+  type Activity,
+  correlationIdOf,
+  type IdempotentWrites,
+  type LocalOperations,
+  refusalMsMax,
+} from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
 import { type ForwardingHost, type LeaderClient, localAttempt } from "./leader-client.ts";
 import {
@@ -99,7 +105,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   }
 
   /** Returns null while the request runs on this node, which then lists it like any other. */
-  describe(): (Omit<Activity, "end" | "link"> & { link(): string }) | null {
+  describe(): (Omit<Activity, "end" | "correlationId"> & { correlationId(): string }) | null {
     if (this.#isRunningHere) return null;
     const { format, body, requestOptions } = this.#call;
     const origin = this.#runners.client.host.cluster.own?.address ?? "";
@@ -110,7 +116,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       database: requestOptions.options.database ?? null,
       caller: this.#caller,
       sql: (schema) => bodySummary(format, body, schema),
-      link: () => linkOf(origin, requestOptions.options, body, write?.id ?? null),
+      correlationId: () => correlationIdOf(origin, requestOptions.options, body, write?.id ?? null),
     };
   }
 

@@ -41,15 +41,15 @@ export class ForwardedTask extends Task {
 
   override describe(): Activity | null {
     const request = this.#statements.describe();
-    return request && { ...request, end: (remotely) => this.#end(remotely, request.link()) };
+    return request && { ...request, end: (remotely) => this.#end(remotely, request.correlationId()) };
   }
 
-  async #end(remotely: EndRemotely, link: string): Promise<EndOutcome> {
+  async #end(remotely: EndRemotely, correlationId: string): Promise<EndOutcome> {
     if (this.#ending !== null) return this.#ending.promise;
     const ending = Promise.withResolvers<EndOutcome>();
     this.#ending = ending;
     const leader = this.#statements.writingAt;
-    const verdict = leader === null ? null : await Promise.race([remotely(leader, link), ending.promise]);
+    const verdict = leader === null ? null : await Promise.race([remotely(leader, correlationId), ending.promise]);
     if (verdict?.type === "conflict" && !this.signal.aborted) {
       this.#ending = null;
       ending.resolve(verdict);

@@ -5,7 +5,7 @@ import type { EndOutcome, EndRemotely, LinkedActivityRow, LocalActivity, NodeAct
 import { asOwnSql } from "../../sql/results/mod.ts";
 import type { ShortReads } from "../../storage/threads/mod.ts";
 import { clientName, type Members } from "../audit/mod.ts";
-import { type Activity, linkPrefix, type TrackedActivity } from "./activity.ts";
+import { type Activity, correlationPrefix, type TrackedActivity } from "./activity.ts";
 import type { Task } from "./task.ts";
 import type { Transactions } from "./transactions.ts";
 
@@ -82,12 +82,14 @@ export class ActivityMonitor implements LocalActivity {
     return { rows, omitted: all.length - rows.length, writerStalledMs };
   }
 
-  /** Other nodes pass a link instead of an ID. */
+  /** Other nodes pass a correlation ID instead of an ID. */
   async end(id: string, remotely: EndRemotely): Promise<EndOutcome> {
     const activity = this.#find(id);
     if (activity === null) return notFound;
-    const link = activity.isRetried && !id.startsWith(linkPrefix) ? activity.link?.() : null;
-    const outcome = link ? this.#endThroughFollower(id, activity, link, remotely) : activity.end(remotely);
+    const correlationId = activity.isRetried && !id.startsWith(correlationPrefix) ? activity.correlationId?.() : null;
+    const outcome = correlationId
+      ? this.#endThroughFollower(id, activity, correlationId, remotely)
+      : activity.end(remotely);
     return this.#within(endMsMax, outcome, stillRunning);
   }
 
@@ -114,12 +116,12 @@ export class ActivityMonitor implements LocalActivity {
   async #endThroughFollower(
     id: string,
     { caller }: Activity,
-    link: string,
+    correlationId: string,
     remotely: EndRemotely,
   ): Promise<EndOutcome> {
     const { cluster } = this.#parts.host;
     const { term } = cluster;
-    const asked = remotely(caller.remoteAddress, link);
+    const asked = remotely(caller.remoteAddress, correlationId);
     const early = await this.#within(followerMsMax, asked, null);
     if (early?.type === "ended" || early?.type === "conflict") return early;
     const here = (await this.#find(id)?.end(remotely)) ?? notFound;
@@ -136,11 +138,11 @@ export class ActivityMonitor implements LocalActivity {
     return `${this.#idPrefix}${batchPlace === undefined ? "" : `q${batchPlace}`}-${name}`;
   }
 
-  /** A link that several requests share finds none of them. */
+  /** A correlation ID that several requests share finds none of them. */
   #find(id: string): Activity | null {
-    const isLink = id.startsWith(linkPrefix);
+    const isCorrelationId = id.startsWith(correlationPrefix);
     const [found, other] = this.#tracked(0).filter(
-      ({ name, activity }) => id === (isLink ? activity.link?.() : this.#idOf(name, activity)),
+      ({ name, activity }) => id === (isCorrelationId ? activity.correlationId?.() : this.#idOf(name, activity)),
     );
     return found !== undefined && other === undefined ? found.activity : null;
   }
@@ -185,7 +187,7 @@ export class ActivityMonitor implements LocalActivity {
       resultTables: () => [],
       hasColumn: (table, column) => hasColumn(activity.database, table, column),
     });
-    const link = activity.link?.() ?? null;
+    const correlationId = activity.correlationId?.() ?? null;
     return {
       id: this.#idOf(name, activity),
       node: host.cluster.id,
@@ -196,7 +198,7 @@ export class ActivityMonitor implements LocalActivity {
       state: activity.state,
       holds_lock: activity.holdsLock,
       sql,
-      link,
+      link: correlationId,
     };
   }
 

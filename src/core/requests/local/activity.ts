@@ -27,8 +27,8 @@ export interface Activity {
   readonly batchPlace?: number;
   /** Returns the statements without their values, or a description in parentheses. */
   sql(schema: KnownSchema): string;
-  /** See `linkOf`. Null unless the request is forwarded. */
-  link?(): string | null;
+  /** See `correlationIdOf`. Null unless the request is forwarded. */
+  correlationId?(): string | null;
   end(remotely: EndRemotely): EndOutcome | Promise<EndOutcome>;
 }
 
@@ -76,14 +76,14 @@ export function endOutcomeOf(reply: LocalReply): EndOutcome {
   return { type: "not-found" };
 }
 
-const linkedBytesMax = 1024;
-export const linkPrefix = "link ";
+const hashedBytesMax = 1024;
+export const correlationPrefix = "link ";
 
 /**
  * Returns a name for a forwarded request that both nodes can compute, so that forwarding carries nothing for it. `origin` is the follower's
- * address. A write's link is unique by its key or forward ID, whereas identical reads share one.
+ * address. A write's correlation ID is unique by its key or forward ID, whereas identical reads share one.
  */
-export function linkOf(
+export function correlationIdOf(
   origin: string,
   { database, idempotencyKey }: StatementOptions,
   body: Uint8Array,
@@ -92,7 +92,7 @@ export function linkOf(
   // The leader clears the last digit of an automatic key, which marks a resumed call.
   const key = idempotencyKey?.seq ? `${idempotencyKey.key.slice(0, -1)} ${idempotencyKey.seq}` : idempotencyKey?.key;
   const identity = key ?? forwardId;
-  const bytes = [...new TextEncoder().encode(`${database} ${identity}`), ...body.subarray(0, linkedBytesMax)];
+  const bytes = [...new TextEncoder().encode(`${database} ${identity}`), ...body.subarray(0, hashedBytesMax)];
   const fnvHash = bytes.reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 0x811c9dc5);
-  return `${linkPrefix}${origin} ${fnvHash >>> 0}`;
+  return `${correlationPrefix}${origin} ${fnvHash >>> 0}`;
 }

@@ -1,6 +1,6 @@
 /** requests/local: runs requests on this node, from admission to result. */
 
-export { type Activity, endedReply, endOutcomeOf, linkOf } from "./activity.ts";
+export { type Activity, correlationIdOf, endedReply, endOutcomeOf } from "./activity.ts";
 export { ActivityMonitor } from "./activity-monitor.ts";
 export { type ChangeResult, stepdownError, type WaitLimit } from "./cluster-change.ts";
 export type { ClusterOperations } from "./cluster-operations.ts";

@@ -32,7 +32,7 @@ import {
 } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { CommitWork } from "../../storage/work/mod.ts";
-import { type Activity, endedTransaction, linkOf, type TrackedActivity } from "./activity.ts";
+import { type Activity, correlationIdOf, endedTransaction, type TrackedActivity } from "./activity.ts";
 import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
 import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
@@ -107,9 +107,9 @@ function activityOf({ transaction, database, origin, listing, last }: OpenStream
     user,
     caller: { remoteAddress: origin },
     sql: (schema) => bodySummary(last.format, last.body, schema),
-    link: () =>
+    correlationId: () =>
       last.isForwarded && state !== "idle in transaction"
-        ? linkOf(origin, last.requestOptions.options, last.body, null)
+        ? correlationIdOf(origin, last.requestOptions.options, last.body, null)
         : null,
     end: () => transaction.end(),
   };

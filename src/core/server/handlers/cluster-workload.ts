@@ -153,10 +153,10 @@ export class ClusterWorkload {
   }
 
   /** Implements `EndRemotely`. */
-  async #endLinked(address: string, link: string, caller: Caller): Promise<EndOutcome | null> {
+  async #endCorrelated(address: string, correlationId: string, caller: Caller): Promise<EndOutcome | null> {
     const member = this.#others.find((other) => other.address === address);
     if (member === undefined) return null;
-    const asked = await this.#ask(member, { type: "end", id: link }, caller);
+    const asked = await this.#ask(member, { type: "end", id: correlationId }, caller);
     if (asked.status === "ok") return asked.answer;
     if (asked.status !== "unreachable") return null;
     return { type: "unknown", reason: `node ${member.id}, which takes part in it, is unreachable: ${asked.error}` };
@@ -223,7 +223,9 @@ export class ClusterWorkload {
       case "activity":
         return this.#activity.list();
       case "end":
-        return this.#activity.end(question.id, (address, link) => this.#endLinked(address, link, caller));
+        return this.#activity.end(question.id, (address, correlationId) =>
+          this.#endCorrelated(address, correlationId, caller),
+        );
       case "statements": {
         // Every row is sent, because a statement that is cheap here may be among the most expensive of the cluster.
         const limit = Number.POSITIVE_INFINITY;

@@ -1,21 +1,37 @@
 import { expect, test } from "vitest";
 import { Congestion, Liveness } from "../../../../src/core/peers/transport/liveness.ts";
-import { decodeReceipt, encodeReceipt, type Receipt } from "../../../../src/core/peers/wire/mod.ts";
+import {
+  decodeProgressReport,
+  encodeProgressReport,
+  type ProgressReport,
+} from "../../../../src/core/peers/wire/mod.ts";
 import { Loopback } from "./loopback.ts";
 
-const clear: Receipt = { isCongested: false, bytesPerMs: null };
+const clear: ProgressReport = { isCongested: false, bytesPerMs: null };
 
 test.each([
-  { peer: "sends receipts", receipt: clear, isHeard: true, isCongested: false, seconds: 5 },
-  { peer: "may be behind a full buffer", receipt: clear, isHeard: false, isCongested: true, seconds: 30 },
-  { peer: "sends no receipts and is silent everywhere", receipt: null, isHeard: false, isCongested: false, seconds: 5 },
-  { peer: "sends no receipts but answers elsewhere", receipt: null, isHeard: true, isCongested: false, seconds: 105 },
+  { peer: "sends progress reports", report: clear, isHeard: true, isCongested: false, seconds: 5 },
+  { peer: "may be behind a full buffer", report: clear, isHeard: false, isCongested: true, seconds: 30 },
+  {
+    peer: "sends no progress reports and is silent everywhere",
+    report: null,
+    isHeard: false,
+    isCongested: false,
+    seconds: 5,
+  },
+  {
+    peer: "sends no progress reports but answers elsewhere",
+    report: null,
+    isHeard: true,
+    isCongested: false,
+    seconds: 105,
+  },
 ])("a silent connection with 1.6 MB in flight lasts $seconds s if the peer $peer", (row) => {
   const { clock } = new Loopback();
   const congestion = new Congestion(clock);
   if (row.isCongested) congestion.seen();
   const liveness = new Liveness(clock, congestion, 5000);
-  liveness.pongReceived(row.receipt);
+  liveness.pongReceived(row.report);
   const verdicts = Array.from({ length: 200 }, () => {
     if (row.isHeard) liveness.heardElsewhere();
     return liveness.check(1_600_000, 0);
@@ -27,12 +43,12 @@ test.each([
   { link: "a slow link", arrivalsMs: [100, 200, 300, 400], bytesPerMs: 160 },
   { link: "a LAN with a stalled process", arrivalsMs: [1, 2, 900, 901], bytesPerMs: 16_000 },
   { link: "too few pieces", arrivalsMs: [300, 600], bytesPerMs: null },
-])("a receipt reports the rate $bytesPerMs for $link", ({ arrivalsMs, bytesPerMs }) => {
+])("a progress report gives the rate $bytesPerMs for $link", ({ arrivalsMs, bytesPerMs }) => {
   const { clock } = new Loopback();
   const liveness = new Liveness(clock, new Congestion(clock), 5000);
   liveness.frameIncomplete(0);
   for (const atMs of arrivalsMs) liveness.received(16_000, atMs);
-  expect(decodeReceipt(encodeReceipt(liveness.pong(1000)))).toEqual({ isCongested: true, bytesPerMs });
+  expect(decodeProgressReport(encodeProgressReport(liveness.pong(1000)))).toEqual({ isCongested: true, bytesPerMs });
 });
 
 test.each([
