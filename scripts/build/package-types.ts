@@ -31,7 +31,7 @@ export declare const sql: SqlTemplate;
 
 /** Returns the declarations of each export by its name. */
 export function packageTypes(): Readonly<Record<string, string>> {
-  const common = joined("sql/extensions/registry", "client/database");
+  const common = joined("sql/extensions/registry", "client/calls/database");
   return {
     library:
       common +

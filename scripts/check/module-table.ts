@@ -542,8 +542,22 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["ports"],
   },
   "client/protocol": { modules: ["base/protocol"] },
-  client: {
+  "client/calls": {
     modules: ["client/protocol", "base", "ports", "sql/words", "sql/results", "sql/request"],
+    types: ["sql/extensions"],
+  },
+  "client/migrations": { modules: ["client/calls", "base", "sql/words"] },
+  client: {
+    modules: [
+      "client/calls",
+      "client/migrations",
+      "client/protocol",
+      "base",
+      "ports",
+      "sql/words",
+      "sql/results",
+      "sql/request",
+    ],
     types: ["sql/extensions", "sql/executor"],
   },
   "client/adapters": {

@@ -1,7 +1,3 @@
-import { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
-import { type Call, checkedKey, checkedOptions, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
-import { ClientTransaction } from "./client-transaction.ts";
-import { anyCopy, type Consistency, linearizable } from "./consistency.ts";
 import type {
   BatchResult,
   BatchStatement,
@@ -29,32 +25,52 @@ import type {
   Tokens,
   Transaction,
   TransactionMode,
-} from "./database.ts";
+} from "./calls/mod.ts";
+import {
+  anyCopy,
+  type BatchResponse,
+  batchResults,
+  type Call,
+  type Consistency,
+  checkedKey,
+  checkedMode,
+  checkedOptions,
+  closedFailure,
+  type EncodedStatement,
+  encodeBatch,
+  encodeScript,
+  encodeStatement,
+  executionOf,
+  failure,
+  fromCall,
+  type HranaFailure,
+  type HranaRequest,
+  type HranaResult,
+  hasCode,
+  linearizable,
+  ownParameters,
+  retryConflicts,
+  rowsOf,
+  splitCall,
+  statementFailure,
+  type TransactionAttempt,
+  untilAborted,
+  withoutKey,
+} from "./calls/mod.ts";
+import { ClientTransaction } from "./client-transaction.ts";
 import { checkedName, DatabaseList } from "./database-list.ts";
-import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statementFailure } from "./failure.ts";
 import { importPath, importResult } from "./file-import.ts";
 import type { HeldLeases } from "./held-leases.ts";
 import { KeptPragmas, pragmasParameter } from "./kept-pragmas.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
-import { Migration } from "./migration.ts";
-import type { MigrationTarget } from "./migration-target.ts";
+import type { MigrationTarget } from "./migrations/mod.ts";
+import { Migration } from "./migrations/mod.ts";
 import { ensureSchema } from "./offline-schema.ts";
 import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
 import { tokensOver } from "./tokens.ts";
-import { checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 import type { TransactionQueue } from "./transaction-queue.ts";
 import { type BatonHolder, type RawDatabase, rawCalls, type SendOptions, type Transport } from "./transport.ts";
-import {
-  type EncodedStatement,
-  encodeScript,
-  encodeStatement,
-  executionOf,
-  type HranaRequest,
-  type HranaResult,
-  ownParameters,
-  rowsOf,
-} from "./values.ts";
 
 interface SingleResponse {
   readonly result: HranaResult;

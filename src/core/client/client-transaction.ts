@@ -2,25 +2,34 @@ import { plainMessage } from "../base/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { beginsWith } from "../sql/words/mod.ts";
-import { type BatchResponse, encodeWithBegin, withoutBegin } from "./batch.ts";
-import { type Call, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
-import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
-import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
-import type { Link } from "./link.ts";
-import { beginSql, type TransactionAttempt } from "./transaction-modes.ts";
-import { type Step, TransactionReplay } from "./transaction-replay.ts";
-import { type BatonHolder, type RawRun, rawCalls } from "./transport.ts";
+import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./calls/mod.ts";
 import {
+  type BatchResponse,
+  beginSql,
+  type Call,
+  closedFailure,
   encodeExecution,
   encodeScript,
+  encodeWithBegin,
   executionOf,
   executionWith,
+  failure,
+  fromCall,
   type HranaResult,
+  hasCode,
   type PipelineResponse,
   resultOf,
   rowsOf,
   type StreamRequest,
-} from "./values.ts";
+  splitCall,
+  type TransactionAttempt,
+  untilAborted,
+  withoutBegin,
+  withoutKey,
+} from "./calls/mod.ts";
+import type { Link } from "./link.ts";
+import { type Step, TransactionReplay } from "./transaction-replay.ts";
+import { type BatonHolder, type RawRun, rawCalls } from "./transport.ts";
 
 /** These statements can't commit, so a request with a BEGIN and one of them is safe to retry. */
 const isRowStatement = beginsWith("select", "insert", "replace", "update", "delete", "with");

@@ -1,5 +1,5 @@
 import type { Timers } from "../ports/mod.ts";
-import { closedFailure } from "./failure.ts";
+import { closedFailure } from "./calls/mod.ts";
 
 interface ConcurrencyLimits {
   readonly runningMax: number;

@@ -16,11 +16,10 @@ import type {
   MigratedAll,
   MigrateOptions,
   MigrationStep,
-} from "./database.ts";
-import { failure, fromCall, hasCode } from "./failure.ts";
-import { Migration } from "./migration.ts";
-import type { MigrationTarget } from "./migration-target.ts";
-import { TenantMigration } from "./migration-tenants.ts";
+} from "./calls/mod.ts";
+import { failure, fromCall, hasCode } from "./calls/mod.ts";
+import type { MigrationTarget } from "./migrations/mod.ts";
+import { Migration, TenantMigration } from "./migrations/mod.ts";
 
 const pageLength = 1_000;
 

@@ -1,7 +1,6 @@
 import { isBytes } from "../base/mod.ts";
-import { checkedKey } from "./call-arguments.ts";
-import type { ImportData, ImportOptions, ImportResult } from "./database.ts";
-import { failure, refusalCode } from "./failure.ts";
+import type { ImportData, ImportOptions, ImportResult } from "./calls/mod.ts";
+import { checkedKey, failure, refusalCode } from "./calls/mod.ts";
 import { keyParameter } from "./protocol/mod.ts";
 import type { ImportResponse } from "./transport.ts";
 

@@ -1,8 +1,8 @@
 import { encodeBaton, type HranaStream, newStream } from "../sql/request/mod.ts";
 import { lastingPragmas, turnedOn } from "../sql/results/mod.ts";
 import { firstWord, readStatement, statementRanges, wordFinder } from "../sql/words/mod.ts";
+import { encodeExecution, type PipelineResponse, resultOf, rowsOf } from "./calls/mod.ts";
 import type { Link } from "./link.ts";
-import { encodeExecution, type PipelineResponse, resultOf, rowsOf } from "./values.ts";
 
 const encoder = new TextEncoder();
 const hasPragma = wordFinder(["pragma"]);

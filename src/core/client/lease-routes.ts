@@ -1,7 +1,7 @@
 /** The requests to `/db/leases`, and their answers. */
 import { type LeaseId, leaseId, protocolTexts } from "../base/mod.ts";
 import type { LeaseRequest } from "../sql/request/mod.ts";
-import { failure, refusalCode } from "./failure.ts";
+import { failure, refusalCode } from "./calls/mod.ts";
 import { type IdempotencyKey, type TextResponse, withKey } from "./protocol/mod.ts";
 
 /** Each of these requests is as safe to retry as a read, a grant because of its idempotency key. */

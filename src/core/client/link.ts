@@ -1,7 +1,6 @@
-import { checkedKey } from "./call-arguments.ts";
-import { closedFailure } from "./failure.ts";
+import type { HranaRequest } from "./calls/mod.ts";
+import { checkedKey, closedFailure } from "./calls/mod.ts";
 import type { SendOptions, Transport } from "./transport.ts";
-import type { HranaRequest } from "./values.ts";
 
 /** Tracks a database's calls in flight on its transport, so that `close` can wait for them. */
 export class Link {

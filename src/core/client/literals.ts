@@ -1,7 +1,7 @@
 import { hexOf } from "../base/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
 import { replaceTokens } from "../sql/words/mod.ts";
-import { type EncodedStatement, type HranaValue, invalidArgument } from "./values.ts";
+import { type EncodedStatement, type HranaValue, invalidArgument } from "./calls/mod.ts";
 
 /** Inlines the bound values as literals, because `/db/watch` takes no parameters. SQLite must have accepted the SQL. */
 export function withLiterals({ sql, args = [], named_args: named }: EncodedStatement): string {

@@ -1,28 +1,54 @@
 /** client: the `Database` that applications use, over any transport and without the engine. */
-export { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
-export { asOpened, ClientDatabase } from "./client-database.ts";
-export { ConcurrencyLimiter } from "./concurrency-limiter.ts";
-export { anyCopy, type Consistency, consistencyOf, linearizable } from "./consistency.ts";
-export type * from "./database.ts";
+
+export type * from "./calls/mod.ts";
 export {
+  anyCopy,
+  type BatchResponse,
+  batchResults,
+  beginSql,
+  type Consistency,
+  checkedMode,
   closedFailure,
+  consistencyOf,
+  decodeValue,
+  type EncodedStatement,
+  encodeBatch,
+  encodeExecution,
+  encodeScript,
+  encodeStatement,
+  encodeValue,
+  executionOf,
+  executionWith,
   failure,
   fromCall,
   type HranaFailure,
+  type HranaRequest,
+  type HranaResult,
+  type HranaValue,
   hasCode,
+  hasNames,
+  linearizable,
+  ownParameters,
+  type PipelineRequests,
+  type PipelineResponse,
   refusalCode,
+  resultOf,
+  retryConflicts,
+  rowsOf,
+  type StreamRequest,
+  sql,
   staleFailure,
   statementFailure,
-} from "./failure.ts";
+  type TransactionAttempt,
+} from "./calls/mod.ts";
+export { asOpened, ClientDatabase } from "./client-database.ts";
+export { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 export { sendable } from "./file-import.ts";
 export { HeldLeases } from "./held-leases.ts";
 export { pragmasParameter } from "./kept-pragmas.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
-export type { RunnerOptions } from "./migration.ts";
-export type { Plan } from "./migration-plan.ts";
-export { sql } from "./sql-template.ts";
+export type { Plan, RunnerOptions } from "./migrations/mod.ts";
 export { tokenFailure } from "./tokens.ts";
-export { beginSql, checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 export { TransactionQueue, tooManyWaiting } from "./transaction-queue.ts";
 export {
   type BatonHolder,
@@ -39,23 +65,3 @@ export {
   type TokenRequest,
   type Transport,
 } from "./transport.ts";
-export {
-  decodeValue,
-  type EncodedStatement,
-  encodeExecution,
-  encodeScript,
-  encodeStatement,
-  encodeValue,
-  executionOf,
-  executionWith,
-  type HranaRequest,
-  type HranaResult,
-  type HranaValue,
-  hasNames,
-  ownParameters,
-  type PipelineRequests,
-  type PipelineResponse,
-  resultOf,
-  rowsOf,
-  type StreamRequest,
-} from "./values.ts";

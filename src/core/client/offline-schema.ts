@@ -3,7 +3,7 @@
  * without one. So the script is skipped if the copy shows that it has run before: everything that it creates exists.
  */
 import { foldCase, nameOf, statementRanges, tokensOf, wordOf } from "../sql/words/mod.ts";
-import { failure, hasCode } from "./failure.ts";
+import { failure, hasCode } from "./calls/mod.ts";
 
 const creation = /^create (?:unique |virtual )?(?:table|index|view|trigger)( if not exists)?(?: main \.)?/;
 

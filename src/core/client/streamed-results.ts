@@ -3,11 +3,19 @@
 import { protocolTexts } from "../base/mod.ts";
 import type { SqlValue } from "../sql/extensions/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
-import type { Change, ChangeEvent, Row } from "./database.ts";
-import { failure, type HranaFailure, statementFailure } from "./failure.ts";
+import type { Change, ChangeEvent, Row } from "./calls/mod.ts";
+import {
+  type EncodedStatement,
+  failure,
+  type HranaColumn,
+  type HranaFailure,
+  type HranaRequest,
+  type HranaValue,
+  rowReader,
+  statementFailure,
+} from "./calls/mod.ts";
 import { linesOf } from "./protocol/mod.ts";
 import type { NodeEvent } from "./transport.ts";
-import { type EncodedStatement, type HranaColumn, type HranaRequest, type HranaValue, rowReader } from "./values.ts";
 
 /** A line of a Hrana cursor. Lines without a type carry no rows. */
 type CursorLine =

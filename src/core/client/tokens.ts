@@ -1,6 +1,6 @@
 import { protocolTexts } from "../base/mod.ts";
-import type { DatabaseError, TokenInfo, TokenOptions, Tokens } from "./database.ts";
-import { failure, fromCall, refusalCode } from "./failure.ts";
+import type { DatabaseError, TokenInfo, TokenOptions, Tokens } from "./calls/mod.ts";
+import { failure, fromCall, refusalCode } from "./calls/mod.ts";
 import type { TokenRequest } from "./transport.ts";
 
 const codes: Readonly<Record<number, string>> = {

@@ -1,7 +1,7 @@
 import type { Timers } from "../ports/mod.ts";
+import type { AttemptMode } from "./calls/mod.ts";
+import { failure } from "./calls/mod.ts";
 import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
-import { failure } from "./failure.ts";
-import type { AttemptMode } from "./transaction-modes.ts";
 
 /** The number of transactions that may wait in each queue. */
 const waitingMax = 10_000;

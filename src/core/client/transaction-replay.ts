@@ -1,10 +1,9 @@
 import { protocolTexts } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb, statementRanges, wordFinder } from "../sql/words/mod.ts";
-import { failure, hasCode, statementFailure } from "./failure.ts";
+import type { PipelineResponse, StreamRequest, TransactionAttempt } from "./calls/mod.ts";
+import { failure, hasCode, statementFailure } from "./calls/mod.ts";
 import type { Link } from "./link.ts";
-import type { TransactionAttempt } from "./transaction-modes.ts";
-import type { PipelineResponse, StreamRequest } from "./values.ts";
 
 /** The characters of statements and results that a transaction keeps for a replay. */
 const journalLengthMax = 1_000_000;

@@ -2,11 +2,21 @@ import type { LeaseId } from "../base/mod.ts";
 import type { Timers } from "../ports/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
 import type { ClientCommand, HranaStream, LeaseRequest } from "../sql/request/mod.ts";
-import type { Consistency } from "./consistency.ts";
-import type { ChangeEvent, CopyStatus, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
+import type {
+  ChangeEvent,
+  Consistency,
+  CopyStatus,
+  Execution,
+  HranaRequest,
+  HranaResult,
+  ImportData,
+  ImportResult,
+  Row,
+  SqlParameters,
+  StreamRequest,
+  TransactionAttempt,
+} from "./calls/mod.ts";
 import { linesOf } from "./protocol/mod.ts";
-import type { TransactionAttempt } from "./transaction-modes.ts";
-import type { HranaRequest, HranaResult, StreamRequest } from "./values.ts";
 
 export interface SendOptions {
   /** The API's `lift_timeout`. */

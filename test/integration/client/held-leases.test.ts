@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { failure } from "../../../src/core/client/failure.ts";
+import { failure } from "../../../src/core/client/calls/failure.ts";
 import { HeldLeases } from "../../../src/core/client/held-leases.ts";
 import { ports } from "../../support/this-runtime.ts";
 

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Change, Transaction } from "../../../src/core/client/database.ts";
+import type { Change, Transaction } from "../../../src/core/client/calls/database.ts";
 import { DirectRunner } from "../../../src/core/sql/executor/mod.ts";
 import { SessionWorker } from "../../../src/core/storage/reader/session-worker.ts";
 import { recordName } from "../../../src/core/storage/work/mod.ts";

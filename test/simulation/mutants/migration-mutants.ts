@@ -7,7 +7,7 @@ export const migrationMutants: readonly Mutant[] = [
   {
     name: "migration-without-guard",
     about: "two runners both apply a step",
-    file: "src/core/client/migration.ts",
+    file: "src/core/client/migrations/migration.ts",
     from: "guardStatements(state)",
     to: "guardStatements(state).slice(0, 1)",
     where,
@@ -16,7 +16,7 @@ export const migrationMutants: readonly Mutant[] = [
   {
     name: "migration-without-second-pass",
     about: "a tenant that signs up during a migration keeps the old schema",
-    file: "src/core/client/migration-tenants.ts",
+    file: "src/core/client/migrations/tenants.ts",
     from: "if (dryRun) break;",
     to: "break;",
     where,

@@ -1,6 +1,6 @@
-import { isArrayBuffer, isBytes, isDate } from "../base/mod.ts";
-import type { SqlInput, SqlValue } from "../sql/extensions/mod.ts";
-import { base64Of, bytesOfBase64 } from "../sql/results/mod.ts";
+import { isArrayBuffer, isBytes, isDate } from "../../base/mod.ts";
+import type { SqlInput, SqlValue } from "../../sql/extensions/mod.ts";
+import { base64Of, bytesOfBase64 } from "../../sql/results/mod.ts";
 import type { Execution, Row, SqlParameters } from "./database.ts";
 import { type HranaFailure, ownError, statementFailure } from "./failure.ts";
 

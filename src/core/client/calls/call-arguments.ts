@@ -1,5 +1,5 @@
-import { unlessAborted } from "../ports/mod.ts";
-import { tokensOf } from "../sql/words/mod.ts";
+import { unlessAborted } from "../../ports/mod.ts";
+import { tokensOf } from "../../sql/words/mod.ts";
 import type { CallOptions, CallParameters, Sql, SqlParameters } from "./database.ts";
 import { isSql } from "./sql-template.ts";
 import { invalidArgument } from "./values.ts";

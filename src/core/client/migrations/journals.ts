@@ -1,7 +1,7 @@
 /** Reads the tables in which other migration tools record their work. */
-import { quotedName, quotedText } from "../sql/words/mod.ts";
-import { hasCode } from "./failure.ts";
-import { type MigrationTarget, readRows } from "./migration-target.ts";
+import { quotedName, quotedText } from "../../sql/words/mod.ts";
+import { hasCode } from "../calls/mod.ts";
+import { type MigrationTarget, readRows } from "./target.ts";
 
 export interface JournalEntry {
   /** A file name, a version, or `VERSION__DESCRIPTION`. */

@@ -1,9 +1,9 @@
-import type { DatabaseError, Databases, MigratedAll } from "./database.ts";
-import { failure, hasCode } from "./failure.ts";
+import type { DatabaseError, Databases, MigratedAll } from "../calls/mod.ts";
+import { failure, hasCode } from "../calls/mod.ts";
 import type { Migration } from "./migration.ts";
-import { planMigration } from "./migration-plan.ts";
-import { readState } from "./migration-record.ts";
-import type { MigrationTarget } from "./migration-target.ts";
+import { planMigration } from "./plan.ts";
+import { readState } from "./record.ts";
+import type { MigrationTarget } from "./target.ts";
 
 /** The number of databases that are migrated at once. */
 const concurrency = 8;

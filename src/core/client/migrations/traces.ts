@@ -1,6 +1,6 @@
 /** Looks in a database's schema for what some steps would have left there, as evidence of whether they have run. */
-import { nameOf, tokensOf, wordOf } from "../sql/words/mod.ts";
-import { type MigrationTarget, readRows } from "./migration-target.ts";
+import { nameOf, tokensOf, wordOf } from "../../sql/words/mod.ts";
+import { type MigrationTarget, readRows } from "./target.ts";
 
 /** "unknown" is the result for steps that only change rows, or only replace what exists. */
 export type Traces = "found" | "missing" | "unknown";

@@ -4,8 +4,8 @@
  * another file, and otherwise by its name. A step without a partner is pending. A recorded step without one stops the migration, because
  * a pending step may contain it, as after a squash. Only steps that the version counts and the record lacks are trusted by position.
  */
-import type { MigrateOptions } from "./database.ts";
-import { hashOfTokens, type MigrationState, type RecordedStep } from "./migration-record.ts";
+import type { MigrateOptions } from "../calls/mod.ts";
+import { hashOfTokens, type MigrationState, type RecordedStep } from "./record.ts";
 
 export interface KnownStep {
   /** Its position among the given steps, counted from 1. */

@@ -1,4 +1,4 @@
-import { readTransactionVerb } from "../sql/words/mod.ts";
+import { readTransactionVerb } from "../../sql/words/mod.ts";
 import { splitCall } from "./call-arguments.ts";
 import type { BatchStatement } from "./database.ts";
 import { failure, type HranaFailure, statementFailure } from "./failure.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { encodeStatement } from "../../../src/core/client/values.ts";
+import { encodeStatement } from "../../../../src/core/client/calls/values.ts";
 
 test("the error for an unsupported parameter value gives the parameter's position or name", () => {
   const insert = (...values: readonly unknown[]) =>

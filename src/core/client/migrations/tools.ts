@@ -3,10 +3,10 @@
  * still run there, even if they count from 1 again. A name or a timestamp in the tool's journal identifies a file, but a small number or
  * a position does not, so in that case the schema decides: steps that have run have left their tables and columns.
  */
-import { codeOf, foldCase } from "../sql/words/mod.ts";
-import { type Journal, type JournalEntry, readJournals, readTables } from "./migration-journals.ts";
-import { type MigrationTarget, readRows } from "./migration-target.ts";
-import { readTraces } from "./migration-traces.ts";
+import { codeOf, foldCase } from "../../sql/words/mod.ts";
+import { type Journal, type JournalEntry, readJournals, readTables } from "./journals.ts";
+import { type MigrationTarget, readRows } from "./target.ts";
+import { readTraces } from "./traces.ts";
 
 interface Step {
   readonly name: string | null;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { failure, fromCall } from "../../../src/core/client/failure.ts";
+import { failure, fromCall } from "../../../../src/core/client/calls/failure.ts";
 
 test("an error's stack begins with the application's call, even if it arises between two immediates", async () => {
   async function method(): Promise<void> {

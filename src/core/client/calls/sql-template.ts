@@ -1,5 +1,5 @@
-import { isBytes } from "../base/mod.ts";
-import type { SqlInput } from "../sql/extensions/mod.ts";
+import { isBytes } from "../../base/mod.ts";
+import type { SqlInput } from "../../sql/extensions/mod.ts";
 import type { Sql, SqlTemplate } from "./database.ts";
 import { encodeValue, invalidArgument } from "./values.ts";
 

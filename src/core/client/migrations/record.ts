@@ -2,10 +2,10 @@
  * The history of a database's migrations: one row for each step, in the order in which they were applied. The client keeps it with plain
  * SQL, so that any node can store it, and nodes hide the table from schema tools by its name.
  */
-import { eachToken, foldCase, quotedText } from "../sql/words/mod.ts";
-import type { Consistency } from "./consistency.ts";
-import type { Surrounding } from "./migration-orphans.ts";
-import { type MigrationTarget, raise, readRows } from "./migration-target.ts";
+import { eachToken, foldCase, quotedText } from "../../sql/words/mod.ts";
+import type { Consistency } from "../calls/mod.ts";
+import type { Surrounding } from "./orphans.ts";
+import { type MigrationTarget, raise, readRows } from "./target.ts";
 
 export interface RecordedStep {
   /** Null for a step that was given as a string. */

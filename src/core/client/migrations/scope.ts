@@ -6,8 +6,8 @@
  * that list with the keys that exist by then. The order of the statements is ignored: every trigger counts as present
  * throughout, and all names of a renamed table or column count as one. That can only add tables to check.
  */
-import { type Change, changesOf, foldCase, isWrite, quotedText, type Write } from "../sql/words/mod.ts";
-import type { ParsedStep, StepStatement } from "./migration-steps.ts";
+import { type Change, changesOf, foldCase, isWrite, quotedText, type Write } from "../../sql/words/mod.ts";
+import type { ParsedStep, StepStatement } from "./steps.ts";
 
 /** A row of `schemaQuery`. */
 export interface SchemaObject {

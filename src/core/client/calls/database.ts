@@ -1,4 +1,4 @@
-import type { SqlInput, SqlValue } from "../sql/extensions/mod.ts";
+import type { SqlInput, SqlValue } from "../../sql/extensions/mod.ts";
 
 // This file is copied into the published `.d.ts`, so it may import only types that are copied too.
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkedMode } from "../../../src/core/client/mod.ts";
+import { checkedMode } from "../../../../src/core/client/mod.ts";
 
 test.each([
   ["write", '"write"'],

@@ -1,5 +1,11 @@
-import { type Consistency, linearizable } from "./consistency.ts";
-import { encodeStatement, type HranaRequest, type HranaResult, rowsOf } from "./values.ts";
+import {
+  type Consistency,
+  encodeStatement,
+  type HranaRequest,
+  type HranaResult,
+  linearizable,
+  rowsOf,
+} from "../calls/mod.ts";
 
 /** The database to migrate. */
 export interface MigrationTarget {

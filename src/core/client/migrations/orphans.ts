@@ -6,10 +6,10 @@
  * the comparison counts the orphans for each missing value. The old counts are kept in ordinary tables that exist only
  * within the transaction, because a request with temporary tables needs a session.
  */
-import { quotedName, quotedText } from "../sql/words/mod.ts";
-import { failure } from "./failure.ts";
-import { primaryKeyQuery, type StepScope } from "./migration-scope.ts";
-import { type MigrationTarget, raise, readRows } from "./migration-target.ts";
+import { quotedName, quotedText } from "../../sql/words/mod.ts";
+import { failure } from "../calls/mod.ts";
+import { primaryKeyQuery, type StepScope } from "./scope.ts";
+import { type MigrationTarget, raise, readRows } from "./target.ts";
 
 /** Statements that run before and after those of a step. */
 export interface Surrounding {

@@ -1,8 +1,8 @@
-import { isError } from "../base/mod.ts";
+import { isError } from "../../base/mod.ts";
+import { failure, ownErrors } from "../protocol/mod.ts";
 import type { DatabaseError } from "./database.ts";
-import { failure, ownErrors } from "./protocol/mod.ts";
 
-export { failure, type HranaFailure, ownError, refusalCode, staleFailure, statementFailure } from "./protocol/mod.ts";
+export { failure, type HranaFailure, ownError, refusalCode, staleFailure, statementFailure } from "../protocol/mod.ts";
 
 export const hasCode = (error: unknown, code: string): boolean =>
   isError(error) && "code" in error && error.code === code;

@@ -1,4 +1,4 @@
-import { durationWithin } from "../sql/request/mod.ts";
+import { durationWithin } from "../../sql/request/mod.ts";
 import type { CommonOptions, ReadLevel } from "./database.ts";
 import { failure } from "./failure.ts";
 

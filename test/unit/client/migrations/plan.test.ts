@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type PlanOptions, planMigration } from "../../../src/core/client/migration-plan.ts";
+import { type PlanOptions, planMigration } from "../../../../src/core/client/migrations/plan.ts";
 
 /** `a` is the file a with its original SQL, `a:x` has the SQL x, and `:x` has no name. A second colon adds the edited SQL. */
 const parsed = (text: string) =>

@@ -1,8 +1,7 @@
-import { messageOf } from "../base/mod.ts";
-import { anyCopy } from "./consistency.ts";
-import type { MigrateAllOptions, Migrated, MigrationStep } from "./database.ts";
-import { failure, hasCode } from "./failure.ts";
-import type { Surrounding } from "./migration-orphans.ts";
+import { messageOf } from "../../base/mod.ts";
+import type { MigrateAllOptions, Migrated, MigrationStep } from "../calls/mod.ts";
+import { anyCopy, failure, hasCode } from "../calls/mod.ts";
+import type { Surrounding } from "./orphans.ts";
 import {
   type KnownStep,
   labelOf,
@@ -12,7 +11,7 @@ import {
   planMigration,
   rowOf,
   uncountedSteps,
-} from "./migration-plan.ts";
+} from "./plan.ts";
 import {
   countingStatements,
   guardStatements,
@@ -22,12 +21,12 @@ import {
   readState,
   recordStatements,
   stampOf,
-} from "./migration-record.ts";
-import { type ParsedStep, parseStep, withSemicolons } from "./migration-steps.ts";
-import type { MigrationTarget } from "./migration-target.ts";
-import { otherToolRefusal } from "./migration-tools.ts";
-import { readTraces } from "./migration-traces.ts";
-import { runStep } from "./migration-transaction.ts";
+} from "./record.ts";
+import { type ParsedStep, parseStep, withSemicolons } from "./steps.ts";
+import type { MigrationTarget } from "./target.ts";
+import { otherToolRefusal } from "./tools.ts";
+import { readTraces } from "./traces.ts";
+import { runStep } from "./transaction.ts";
 
 /** The library's options, and those that only `quolite migrate` uses. */
 export interface RunnerOptions extends MigrateAllOptions, PlanOptions {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hashOfTokens } from "../../../src/core/client/migration-record.ts";
+import { hashOfTokens } from "../../../../src/core/client/migrations/record.ts";
 
 test("the hash of a step never changes, because databases store it", () => {
   expect(hashOfTokens(`UPDATE "T" SET [a] = x'00' || 'Zürich', b = -1.5e3 WHERE c <> ?1`)).toMatchInlineSnapshot(

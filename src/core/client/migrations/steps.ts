@@ -8,8 +8,8 @@ import {
   replaceTokens,
   statementRanges,
   tokenAt,
-} from "../sql/words/mod.ts";
-import { failure } from "./failure.ts";
+} from "../../sql/words/mod.ts";
+import { failure } from "../calls/mod.ts";
 
 export interface StepStatement {
   readonly sql: string;

@@ -5,8 +5,15 @@
  * runs without foreign key actions first, and with them only if it asks for them and fails otherwise. A rehearsal with actions, which
  * is always rolled back, counts the changed rows, so that we can warn if leaving them out has made a difference.
  */
-import { type BatchResponse, encodeBatch } from "./batch.ts";
-import { failure, hasCode, statementFailure } from "./failure.ts";
+import {
+  type BatchResponse,
+  encodeBatch,
+  failure,
+  type HranaResult,
+  hasCode,
+  rowsOf,
+  statementFailure,
+} from "../calls/mod.ts";
 import {
   checkFailure,
   comparingCheck,
@@ -14,11 +21,10 @@ import {
   isViolation,
   type Surrounding,
   strictCheck,
-} from "./migration-orphans.ts";
-import { fingerprintQuery, needsSchema, type SchemaObject, StepScope, schemaQuery } from "./migration-scope.ts";
-import type { ParsedStep, StepStatement } from "./migration-steps.ts";
-import { type MigrationTarget, raise, readRows } from "./migration-target.ts";
-import { type HranaResult, rowsOf } from "./values.ts";
+} from "./orphans.ts";
+import { fingerprintQuery, needsSchema, type SchemaObject, StepScope, schemaQuery } from "./scope.ts";
+import type { ParsedStep, StepStatement } from "./steps.ts";
+import { type MigrationTarget, raise, readRows } from "./target.ts";
 
 /** Only the step's own statements have a line. */
 interface Statement {
