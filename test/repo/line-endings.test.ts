@@ -10,7 +10,7 @@ test("the build generates the same type declarations from source files with CRLF
   const copy = mkdtempSync(join(tmpdir(), "quolite-crlf-"));
   onTestFinished(() => rmSync(copy, { recursive: true }));
   const script = "scripts/build/package-types.ts";
-  const sources = ["sql/extensions/registry", "client/database", "library/node-options", "library/open-options"];
+  const sources = ["sql/extensions/registry", "client/calls/database", "library/node-options", "library/open-options"];
   const adapters = ["drizzle", "kysely", "prisma"].map((name) => `scripts/build/types/${name}.d.ts`);
   for (const path of ["package.json", script, ...adapters, ...sources.map((name) => `src/core/${name}.ts`)]) {
     const text = readFileSync(join(import.meta.dirname, "../..", path), "utf8");
