@@ -263,6 +263,19 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/threads",
     ],
   },
+  "requests/deduplication": {
+    modules: [
+      "base",
+      "base/protocol",
+      "sql/results",
+      "sql/request",
+      "storage/log",
+      "peers/wire",
+      "requests/local",
+      "service",
+    ],
+    types: ["ports"],
+  },
   "requests/forwarding": {
     modules: [
       "base",
@@ -275,7 +288,7 @@ export const table: Readonly<Record<string, Module>> = {
       "requests/local",
       "service",
     ],
-    types: ["metrics", "consensus/raft", "consensus/node"],
+    types: ["requests/deduplication", "metrics", "consensus/raft", "consensus/node"],
   },
   "requests/queue": {
     modules: ["base", "ports", "sql/results", "sql/request", "requests/local", "service"],
@@ -284,6 +297,7 @@ export const table: Readonly<Record<string, Module>> = {
   "cluster/replication": {
     modules: ["base", "ports", "base/streams", "consensus/raft", "storage/log", "storage/rows"],
     types: [
+      "requests/deduplication",
       "consensus/node",
       "storage/pages",
       "storage/archive",
@@ -298,6 +312,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cluster/host": {
     modules: [
+      "requests/deduplication",
       "sql/statistics",
       "base",
       "ports",
@@ -309,7 +324,7 @@ export const table: Readonly<Record<string, Module>> = {
       "requests/local",
       "cluster/replication",
     ],
-    types: ["config", "metrics", "sql/extensions", "storage/pages", "storage/files", "peers/transport"],
+    types: ["storage/log", "config", "metrics", "sql/extensions", "storage/pages", "storage/files", "peers/transport"],
   },
   "cluster/discovery": {
     modules: ["base", "base/schema", "ports", "config", "auth"],
@@ -444,6 +459,7 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/statistics",
     ],
     types: [
+      "requests/deduplication",
       "auth",
       "storage/work",
       "storage/reader",
@@ -488,6 +504,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   server: {
     modules: [
+      "requests/deduplication",
       "requests/audit",
       "sql/request",
       "base",

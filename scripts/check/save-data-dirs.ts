@@ -240,7 +240,7 @@ async function provisionalWrite(node: MemberProcess, database: string): Promise<
 }
 
 /**
- * Loads a database before the node has any receipt, so that the next checkpoint saves an early load mark. Returns two writes that have
+ * Loads a database before the node has any receipt, so that the next checkpoint saves an early load record. Returns two writes that have
  * not run, by the names of their databases. The load has ended the ticket of only one.
  */
 async function loadEarly(node: MemberProcess): Promise<Record<string, object>> {

@@ -6,6 +6,7 @@ import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics, Registry } from "../metrics/mod.ts";
 import type { Files, Logger, RuntimePorts } from "../ports/mod.ts";
+import type { AutomaticKeys } from "../requests/deduplication/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject, Service } from "../service/mod.ts";
 import { AutoRestore, isNewNode } from "./auto-restore.ts";
@@ -173,8 +174,8 @@ export class Backups {
   }
 
   /** Downloads the backup for a new node. An error is fatal. */
-  prepare(host: NodeHost, local: LocalOperations, signal: AbortSignal): Promise<Outcome<null>> {
-    local.automaticKeys.mayLackVolume = isNewNode(host) && (this.#writesBackups || this.#restore.isInProgress);
+  prepare(host: NodeHost, local: LocalOperations, keys: AutomaticKeys, signal: AbortSignal): Promise<Outcome<null>> {
+    keys.mayLackVolume = isNewNode(host) && (this.#writesBackups || this.#restore.isInProgress);
     return this.#restore.prepare(host, local, signal);
   }
 

@@ -597,7 +597,7 @@ export class NodeServer {
   /** Forms or joins the cluster, once the data directory is open. */
   async #form(): Promise<void> {
     const services = present(this.#services, "the host was started");
-    const { statementForwarder, leaderWatch, reaper, maintenance, host, local, joinAddresses } = services;
+    const { statementForwarder, leaderWatch, reaper, maintenance, host, local, keys, joinAddresses } = services;
     const formation = this.#followHub?.(host) ?? services.formation;
     // On Bun, loading SQLite later would have to wait while a client's long read is being optimized.
     if (services.tokens !== null) void host.shortReads.load(true);
@@ -620,7 +620,7 @@ export class NodeServer {
         return writer.write(batch, signal);
       },
     });
-    const preparing = this.#backups.prepare(host, local, this.#stopping.signal);
+    const preparing = this.#backups.prepare(host, local, keys, this.#stopping.signal);
     this.#forming = preparing.then((prepared) =>
       prepared.ok ? formation.run() : { type: "failed", reason: prepared.error },
     );

@@ -19,8 +19,9 @@ import { SharedSettings } from "../cluster/settings/mod.ts";
 import { type Config, isLoopback } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { StatementLog } from "../requests/audit/mod.ts";
+import { AutomaticKeys, IdempotentWrites } from "../requests/deduplication/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
-import { ActivityMonitor, type ClusterOperations, IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
+import { ActivityMonitor, type ClusterOperations, LocalOperations } from "../requests/local/mod.ts";
 import { housekeeper, type LocalGuests, type Service } from "../service/mod.ts";
 import type { DifferenceScope } from "../storage/work/mod.ts";
 import { MeasuredMemory } from "../storage/work/mod.ts";
@@ -92,6 +93,7 @@ export class NodeServices {
   readonly leases: Leases;
   /** Null without a cluster key. */
   readonly tokens: Tokens | null;
+  readonly keys: AutomaticKeys;
   readonly identities: DatabaseIdentities;
   readonly databases: NamedDatabases;
   /** Interval at which consumers of row changes renew their interest. */
@@ -117,7 +119,16 @@ export class NodeServices {
     this.closing = closing;
     this.joinAddresses = joinAddresses;
     this.credentials = credentials;
-    this.local = new LocalOperations(host, ports, config.transactions, credentials.userOf, options.backedUp, log);
+    this.keys = new AutomaticKeys(host, clock);
+    this.local = new LocalOperations(
+      host,
+      this.keys,
+      ports,
+      config.transactions,
+      credentials.userOf,
+      options.backedUp,
+      log,
+    );
     this.local.revocations = new Revocations(credentials.isRevoked, timers);
     const idempotentWrites = new IdempotentWrites(host);
     const raft = raftSettings(config, identity.id);
@@ -132,7 +143,7 @@ export class NodeServices {
         log.log("store", "the log keeps differences of pages: all members know that format");
     });
     this.abilities = abilities;
-    this.local.automaticKeys.members = abilities;
+    this.keys.members = abilities;
     this.guard = new JoinGuard(host, abilities);
     this.membership = new Membership(this, place, raft, ports);
     const electionMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);

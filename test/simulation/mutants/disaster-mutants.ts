@@ -16,7 +16,7 @@ export const disasterMutants: readonly Mutant[] = [
   {
     name: "lost-receipts-count-as-none",
     about: "a leader that has lost its receipts runs a retry again",
-    file: "src/core/requests/local/automatic-key-rules.ts",
+    file: "src/core/requests/deduplication/automatic-key-rules.ts",
     from: "ticket.index >= facts.forgottenIndex",
     to: "true",
     where: { ...alone, disasters: ["lost receipts", "lost receipts"] },
@@ -25,7 +25,7 @@ export const disasterMutants: readonly Mutant[] = [
   {
     name: "ticket-of-another-cluster",
     about: "a restored cluster runs a write again that its backup already contains",
-    file: "src/core/requests/local/automatic-key-rules.ts",
+    file: "src/core/requests/deduplication/automatic-key-rules.ts",
     from: "const isOurs = ticket.history === facts.history && ticket.index <= facts.lastIndex;",
     to: "const isOurs = true;",
     where: { ...alone, uses: ["shipping"], disasters: ["restore", "restore"] },

@@ -59,7 +59,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "key-not-known-again",
     about: "a forwarded write that comes again is carried out again",
-    file: "src/core/requests/local/idempotent-writes.ts",
+    file: "src/core/requests/deduplication/idempotent-writes.ts",
     from: "const known = recent.find(id);",
     to: "const known = recent.find(id + 1n);",
     where: three,

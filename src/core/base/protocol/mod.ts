@@ -1,9 +1,5 @@
-/** base/protocol: error texts that released clients or nodes match on, so they must never change. Most begin a longer message. */
+/** base/protocol: texts that released clients or nodes match on, so they must never change. Most error texts begin a longer message. */
 export const outcomeUnknown = "carried out is unknown";
-/** Ends the random part of an automatic key whose client can renew a ticket. Other clients get the responses of 0.4.0. */
-export const renewalMark = "7e4e3ab1";
-/** Begins the key with which such a client asks for a ticket. */
-export const ticketSlot: string = `quolite-at-${renewalMark.padStart(32, "0")}`;
 export const unknownEnding = "; whether this request was carried out is unknown";
 export const answerLost = "its answer is lost";
 export const answerTooLong = "this request was carried out, but its answer is lost: it was too long to be kept";
@@ -44,5 +40,22 @@ export function lacksLeader(message: string): boolean {
 export const plainMessage = ({ message }: { readonly message: string }): string =>
   message.replace(/^SQLite error: |^SQL input error: (.*) \(at offset \d+\)$/s, "$1");
 
+export {
+  type AutomaticKey,
+  formatOffer,
+  formatProvisionalTicket,
+  formatSlot,
+  formatTicket,
+  formatTicketAnswer,
+  type KeyTicket,
+  parseAutomaticKey,
+  parseOffer,
+  parseTicketAnswer,
+  renewalMark,
+  resumedKey,
+  slotOf,
+  ticketRequestKey,
+  ticketSlot,
+} from "./automatic-key.ts";
 export { heartbeats } from "./heartbeats.ts";
 export { asOwnSql, isOwnSql } from "./own-mark.ts";

@@ -1,8 +1,7 @@
 import { isError, messageOf, protocolTexts } from "../../base/mod.ts";
-import { heartbeats } from "../../base/protocol/mod.ts";
+import { heartbeats, resumedKey } from "../../base/protocol/mod.ts";
 import { streamOf } from "../../base/streams/mod.ts";
 import { delay, randomHex, unlessAborted } from "../../ports/mod.ts";
-import { resumedKey } from "../../sql/results/mod.ts";
 import { closedFailure, type DatabaseError } from "../mod.ts";
 import {
   type Attempt,

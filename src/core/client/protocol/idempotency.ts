@@ -1,4 +1,4 @@
-import { renewalMark, ticketSlot } from "../../base/protocol/mod.ts";
+import { formatSlot, parseOffer, parseTicketAnswer, slotOf, ticketRequestKey } from "../../base/protocol/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type IdempotencyKey = readonly [key: string, seq?: number];
@@ -12,20 +12,16 @@ export const keyParameter = (idempotencyKey: IdempotencyKey): string =>
   `once=${encodeURIComponent(JSON.stringify(idempotencyKey))}`;
 
 /** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
-const ticketKey: IdempotencyKey = [ticketSlot + "0".repeat(23), Number.MAX_SAFE_INTEGER];
+const ticketKey: IdempotencyKey = [ticketRequestKey, Number.MAX_SAFE_INTEGER];
 export const ticketSql = "INSERT";
 const ticketBody = '["INSERT"]';
 /** Returns the body that asks for a ticket. `request` has `ticketSql` in the route's format, by default that of `/db/execute`. */
 export const ticketRequest = (request = ticketBody): string => withKey(ticketKey, request);
-const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+)(","lasts)?)?/;
-const ticketOffer = /ticket (\w+) is for writes younger than (\d+)/;
 /** How long a ticket is reused if it can't be renewed. A restore or recovery, which would make the write's outcome unknown, takes longer. */
 export const ticketMs = 250;
 /** How long a renewable ticket is reused. After that a write first asks for a new one, so that an outage hits that harmless request instead. */
 export const lastingTicketMs = 60_000;
 type Clock = Readonly<Record<"nowMs" | "monotonicMs", () => number>>;
-/** The length of a key without its ticket. */
-const slotLength = 43;
 
 /**
  * A client's automatic keys. Nodes remember the last write of each, so there are only as many as there were writes in flight at once.
@@ -53,46 +49,49 @@ export class KeySlots {
     if (Math.abs(this.#clock.nowMs() - this.#ticketSinceMs) < ageMsMax) return;
     this.#asking ??= ask()
       .then((text) => {
-        const [, seq, ticket = "", lasts] = ticketAnswer.exec(text) ?? [];
+        const answer = parseTicketAnswer(text);
         // A user who can't write gets no text. That user may still have the permission for another route or database.
         if (text !== "") this.#ticketSinceMs = this.#clock.nowMs();
-        this.isLasting = lasts !== undefined;
-        if (seq === undefined) return;
-        [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#clock.nowMs() * 1000];
+        this.isLasting = answer?.lasts === true;
+        if (answer === null) return;
+        this.#ticket = answer.ticket;
+        this.#offsetUs = answer.seq - this.#clock.nowMs() * 1000;
         // The leader may refuse the numbers of a clock that was ahead.
-        this.#free = this.#free.filter(([, next = 0]) => next < Number(seq) + 1e6);
+        this.#free = this.#free.filter(([, next = 0]) => next < answer.seq + 1e6);
       })
       .finally(() => (this.#asking = null));
     await this.#asking;
   }
 
   take(): IdempotencyKey {
-    const [key = `quolite-at-${this.#randomHex().slice(0, 24)}${renewalMark}`, seq = 0] = this.#free.pop() ?? [];
+    const [key = formatSlot(this.#randomHex()), seq = 0] = this.#free.pop() ?? [];
     return [key + this.#ticket, Math.max(seq, Math.ceil(this.#clock.nowMs() * 1000 + this.#offsetUs))];
   }
 
   /** Gives a write the current ticket. No copy of the write may have run before that ticket was issued. */
   withTicket([key, seq = 0]: IdempotencyKey): IdempotencyKey {
-    return [key.slice(0, slotLength) + this.#ticket, seq];
+    return [slotOf(key) + this.#ticket, seq];
   }
 
   /** Call before a write is first sent. The result takes the ticket that a refusal offers, and returns true, if the write is young enough. */
   beginWrite(): (refusal: string) => boolean {
     const clock = this.#clock;
-    const [beganMs, beganAtMs] = [clock.monotonicMs(), clock.nowMs()];
+    const beganMs = clock.monotonicMs();
+    const beganAtMs = clock.nowMs();
     let mayRenew = true;
     return (refusal) => {
-      const [, ticket = "", ageMsMax] = ticketOffer.exec(refusal) ?? [];
+      const offer = parseOffer(refusal);
       // Monotonic time may stand still while the machine sleeps, and the leader's may run a little faster.
       const ageMs = 1.01 * Math.max(clock.monotonicMs() - beganMs, clock.nowMs() - beganAtMs);
-      if (!(mayRenew && ageMs < Number(ageMsMax))) return false;
-      [this.#ticket, mayRenew] = [ticket, false];
+      if (!mayRenew || offer === null || ageMs >= offer.ageMsMax) return false;
+      this.#ticket = offer.ticket;
+      mayRenew = false;
       return true;
     };
   }
 
   /** The write may still be under way, because nodes refuse it once they have seen a higher number. */
   release([key, seq = 0]: IdempotencyKey): void {
-    this.#free.push([key.slice(0, slotLength), seq + 1]);
+    this.#free.push([slotOf(key), seq + 1]);
   }
 }

@@ -12,10 +12,10 @@ import {
   randomInteger,
   type Workers,
 } from "../../ports/mod.ts";
+import type { RecentWrites } from "../../requests/deduplication/mod.ts";
 import {
   LongWrites,
   PendingCommits,
-  type RecentWrites,
   type RequestContext,
   RequestTable,
   type Task,
@@ -24,7 +24,8 @@ import {
 } from "../../requests/local/mod.ts";
 import type { ExtensionFile } from "../../sql/extensions/mod.ts";
 import { type StatementReport, StatementTable } from "../../sql/statistics/mod.ts";
-import type { CommitMark, SavedReceipts } from "../../storage/files/mod.ts";
+import type { CommitMark } from "../../storage/files/mod.ts";
+import type { SavedReceipts } from "../../storage/log/mod.ts";
 import {
   CancelTokenPool,
   DataDirSizes,

@@ -2,7 +2,7 @@ import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { diskReadBytes, type RuntimePorts } from "../../ports/mod.ts";
-import { RecentWrites } from "../../requests/local/mod.ts";
+import { RecentWrites } from "../../requests/deduplication/mod.ts";
 import { StatementCollector } from "../../sql/statistics/mod.ts";
 import type { CheckpointCommand } from "../../storage/files/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";

@@ -9,7 +9,7 @@ import {
 } from "../../consensus/raft/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
 import { type Clock, type Compression, delay, type Logger, type Timers } from "../../ports/mod.ts";
-import type { RecentWrites } from "../../requests/local/mod.ts";
+import type { RecentWrites } from "../../requests/deduplication/mod.ts";
 import type { EntryReplies, MembershipEntry, SettingsEntry } from "../../storage/log/mod.ts";
 import type { EntryFrames, PageList, PageRequest } from "../../storage/pages/mod.ts";
 import type { EntryRows } from "../../storage/rows/mod.ts";

@@ -1,7 +1,7 @@
 import { freeBytes, type LogIndex, term } from "../../base/mod.ts";
 import type { CallHandlers, Network, OutgoingReply } from "../../peers/transport/mod.ts";
 import type { CallError } from "../../peers/wire/mod.ts";
-import type { SavedReceipts } from "../../storage/files/mod.ts";
+import type { SavedReceipts } from "../../storage/log/mod.ts";
 import type { SnapshotServer } from "./snapshot-server.ts";
 
 const missing: { readonly type: "failed"; readonly error: CallError } = {

@@ -4,7 +4,8 @@ import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { AppendEntries, EntryId, Message, Snapshot } from "../../consensus/raft/mod.ts";
 import type { CallResult, EntryPayload, PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Clock, Compression, Timers } from "../../ports/mod.ts";
-import type { CheckedImage, ImageEntry, SavedReceipts, SnapshotShape } from "../../storage/files/mod.ts";
+import type { CheckedImage, ImageEntry, SnapshotShape } from "../../storage/files/mod.ts";
+import type { SavedReceipts } from "../../storage/log/mod.ts";
 import type { FromBackground, ToBackground } from "../../storage/work/mod.ts";
 import { ImageDownload } from "./image-download.ts";
 

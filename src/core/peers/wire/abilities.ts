@@ -10,11 +10,11 @@ import type { NodeAddress } from "./calls.ts";
  * - `leases`: serves the call `lease`, and expires leases while it leads.
  * - `tokens`: accepts and protects the tokens of the cluster, and reads the settings entry that enables them.
  * - `receipts`: looks for the automatic keys of clients in the log.
- * - `ticket-renewal`: offers a new key ticket to a write whose old one it refuses.
+ * - `ticket-renewal`: offers a new ticket to a write whose old one it refuses.
  * - `vector-indexes`: can write to a table with a vector index.
  * - `extend`: accepts the frame of that name.
  * - `split-differences`: stores and receives page deltas in transactions of several entries.
- * - `provisional-tickets`: reads key tickets that carry the fingerprint of a write.
+ * - `provisional-tickets`: reads tickets that carry the fingerprint of a write.
  * - `tunnels`: accepts the tunnels of outbound-only replicas.
  * - `table-rules`: accepts tokens that are limited to tables and actions.
  * - `default-tokens`: accepts tokens that are bound to the default database.

@@ -3,13 +3,8 @@ import type { NodeAddress, StatementsCallName } from "../../peers/wire/mod.ts";
 import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { bodySummary } from "../../sql/request/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
-import {
-  type Activity,
-  correlationIdOf,
-  type IdempotentWrites,
-  type LocalOperations,
-  refusalMsMax,
-} from "../local/mod.ts";
+import type { IdempotentWrites } from "../deduplication/mod.ts";
+import { type Activity, correlationIdOf, type LocalOperations, refusalMsMax } from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
 import { type ForwardingHost, type LeaderClient, localAttempt } from "./leader-client.ts";
 import {

@@ -3,7 +3,7 @@ import type { CallResult } from "../../peers/transport/mod.ts";
 import type { ForwardAttempt, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
 import { type Entropy, randomInteger } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { IdempotentResult } from "../local/mod.ts";
+import type { IdempotentResult } from "../deduplication/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import { type Attempt, notLeader } from "./leader-retry.ts";
 

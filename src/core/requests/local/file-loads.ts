@@ -1,7 +1,7 @@
 import { present } from "../../base/mod.ts";
 import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
-import type { AutomaticKeys } from "./automatic-keys.ts";
+import type { KeyGate } from "./deduplication-hooks.ts";
 import { type LoadCaller, NamedLoads, type StatementRunner } from "./named-loads.ts";
 import type { RequestContext } from "./request-context.ts";
 import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
@@ -19,12 +19,12 @@ interface DatabaseDuties {
 /** Replaces databases by uploaded SQLite files. A file is verified first, and installed once running long writes have ended. */
 export class FileLoads {
   readonly #host: RequestContext;
-  readonly #keys: AutomaticKeys;
+  readonly #keys: KeyGate;
   readonly named: NamedLoads;
   /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
 
-  constructor(host: RequestContext, local: StatementRunner, keys: AutomaticKeys, entropy: Entropy) {
+  constructor(host: RequestContext, local: StatementRunner, keys: KeyGate, entropy: Entropy) {
     this.#host = host;
     this.#keys = keys;
     this.named = new NamedLoads(local, this, host.writeLock, entropy);

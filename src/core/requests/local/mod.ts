@@ -4,15 +4,23 @@ export { type Activity, correlationIdOf, endedReply, endOutcomeOf } from "./acti
 export { ActivityMonitor } from "./activity-monitor.ts";
 export { type ChangeResult, stepdownError, type WaitLimit } from "./cluster-change.ts";
 export type { ClusterOperations } from "./cluster-operations.ts";
+export {
+  type EndWork,
+  type KeyGate,
+  type KnownWrites,
+  onlyReading,
+  type RecentWrite,
+  type StartWork,
+} from "./deduplication-hooks.ts";
 export { EventTask } from "./event-task.ts";
-export { type IdempotentResult, IdempotentWrites } from "./idempotent-writes.ts";
 export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations } from "./local-operations.ts";
 export { type LongWriteSizes, LongWrites } from "./long-writes.ts";
+export { notKept } from "./open-transaction.ts";
 export { PendingCommits } from "./pending-commits.ts";
-export { RecentWrites } from "./recent-writes.ts";
 export {
   canceled,
+  type Fate,
   type LocalReply,
   type NotLeader,
   refusalReply,
@@ -20,6 +28,7 @@ export {
   unsoundReply,
 } from "./refusal-reply.ts";
 export type { RequestContext } from "./request-context.ts";
+export { leadsIn, type WorkOrigin } from "./request-context.ts";
 export type { NodeWork, StatementWork } from "./request-routing.ts";
 export {
   forSession,
@@ -38,6 +47,7 @@ export {
   withoutLeader,
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
+export { StatementTask } from "./statement-task.ts";
 export { Task } from "./task.ts";
 export type { ClusterOutcome } from "./task-outcomes.ts";
 export { Transactions } from "./transactions.ts";

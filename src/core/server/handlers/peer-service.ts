@@ -35,6 +35,7 @@ import {
   type StatementsCallName,
 } from "../../peers/wire/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
+import type { IdempotentWrites } from "../../requests/deduplication/mod.ts";
 import {
   type BatchSender,
   decodeQueued,
@@ -44,7 +45,6 @@ import {
 } from "../../requests/forwarding/mod.ts";
 import {
   type ChangeResult,
-  type IdempotentWrites,
   type LocalOperations,
   type NodeWork,
   type NotLeader,

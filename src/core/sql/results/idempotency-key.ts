@@ -1,17 +1,9 @@
 /** A client's idempotency key, and the refusals that concern it. `RequestKeys` stores the keys. */
 
 import { protocolTexts } from "../../base/mod.ts";
+import { resumedKey } from "../../base/protocol/mod.ts";
 import type { Failure } from "./failure.ts";
 import type { IdempotencyKey } from "./options.ts";
-
-/**
- * Parses the `key` of an `OUTCOME_UNKNOWN`, which is an automatic key with its number. Returns null for other keys. Marks the ticket as
- * resumed without changing its length, which counts for the request's digest.
- */
-export function resumedKey(key: string): readonly [key: string, seq: number] | null {
-  const [, slot, ticket, seq] = /^(quolite-(?:at-)?[\da-f]{32})(?:([\da-f]{22})0)?#(\d{1,16})$/.exec(key) ?? [];
-  return slot === undefined ? null : [ticket === undefined ? slot : `${slot}${ticket}1`, Number(seq)];
-}
 
 /** Returns a user's key. The user is "" if the client is anonymous. Embedded and older clients pass `error.key` on like any other key. */
 export function idempotencyKeyOf(user: string, key: string, seq: number | null): IdempotencyKey {

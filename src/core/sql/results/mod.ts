@@ -34,7 +34,6 @@ export {
   idempotencyKeyOf,
   isAutomatic,
   keyLengthMax,
-  resumedKey,
   sessionWrite,
 } from "./idempotency-key.ts";
 export { JsonOutput } from "./json-output.ts";

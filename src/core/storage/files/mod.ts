@@ -31,7 +31,7 @@ export {
 } from "./paths.ts";
 export { PendingPages } from "./pending-pages.ts";
 export { PendingRows, type RowSource } from "./pending-rows.ts";
-export { readReceipts, type SavedReceipts, saveReceipts } from "./receipts-file.ts";
+export { readReceipts, saveReceipts } from "./receipts-file.ts";
 export { RecordedPages } from "./recorded-pages.ts";
 export { recoverLog } from "./recovery.ts";
 export { makeReserve } from "./reserve.ts";

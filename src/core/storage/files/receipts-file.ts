@@ -1,16 +1,10 @@
 /** The receipts of the entries that checkpoints have removed from the log. If this file is lost, retries get "unknown". */
 
-import { type Hasher, type LogIndex, logIndex } from "../../base/mod.ts";
+import { type Hasher, logIndex } from "../../base/mod.ts";
 import { type Files, unlessDiskFull } from "../../ports/mod.ts";
+import type { SavedReceipts } from "../log/mod.ts";
 import { openUnlessGone } from "./file-pages.ts";
 import { receiptsFile } from "./paths.ts";
-
-/** The content of a `ReceiptCache` as of one entry. */
-export interface SavedReceipts {
-  readonly index: LogIndex;
-  readonly forgottenSeq: number;
-  readonly replies: Uint8Array<ArrayBuffer>;
-}
 
 const at = { checksum: 0, index: 8, forgottenSeq: 16, replies: 24 } as const;
 /** The seed of the checksum, so that a file of another version counts as lost. */

@@ -1,5 +1,4 @@
 import type { LogIndex } from "../../base/mod.ts";
-import { isReceipt, receiptHeadBytes } from "./receipts.ts";
 
 /** Size limit for a reply stored in the log. For a larger one, the log only records that it existed. */
 const answerBytesMax = 1024;
@@ -28,6 +27,13 @@ export interface EntryReplies {
   readonly index: LogIndex;
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
+
+/** Begins a reply that has the layout of a receipt (`receipt-codec.ts`). No other reply can, because the byte is invalid in UTF-8. */
+export const receiptMark = 0xff;
+/** The length of a receipt without its answer. */
+export const receiptHeadBytes = 24;
+
+export const isReceipt = (bytes: Uint8Array): boolean => bytes.length >= receiptHeadBytes && bytes[0] === receiptMark;
 
 /** The encoding of no replies. */
 export const noReplies = new Uint8Array(0);

@@ -17,10 +17,21 @@ export { FrameIndexer } from "./frame-indexer.ts";
 export { decodeHardState, encodeHardState, type HardState } from "./hard-state.ts";
 export { decodeImageBody, encodeImageBody } from "./image-body.ts";
 export {
+  isNewer,
+  isOfWrite,
+  type KeyRecord,
+  type LoggedRecord,
+  noAnswer,
+  rulesOut,
+  uncommitted,
+  type WriteRecord,
+} from "./key-records.ts";
+export {
   decodeReplies,
   type EntryReplies,
   encodeReplies,
   hasReceipts,
+  isReceipt,
   type LoggedReply,
   noReplies,
 } from "./logged-replies.ts";
@@ -40,21 +51,22 @@ export {
 } from "./pages-body.ts";
 export {
   decodeKeyRecord,
-  encodeKeyRecord,
-  encodeLink,
+  decodeReceiptSnapshot,
+  defaultScope,
+  earlyLoadIdOf,
   encodeReceipt,
-  isOfWrite,
-  isReceipt,
-  type KeyRecord,
-  loadMark,
-  loadMarkKeyOf,
-  noAnswer,
-  ownerIn,
+  encodeReceiptSnapshot,
+  loadRecordOf,
   ownerOf,
-  rankOf,
+  ownerOfLineage,
+  recordIdOf,
+  recordReply,
+  renameRecordOf,
+  type SavedReceipts,
   scopeOf,
-  uncommitted,
-} from "./receipts.ts";
+  subjectOfKey,
+  subjects,
+} from "./receipt-codec.ts";
 export { type LogEnd, LogRecovery, type RecoveredLog, repairAdvice } from "./recovery.ts";
 export { reservedSpaceBytes } from "./reserved-space.ts";
 export {

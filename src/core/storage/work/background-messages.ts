@@ -1,6 +1,7 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
 import type { ArchiveCommand, FoundPieces, LaterPieces } from "../archive/mod.ts";
-import type { CheckedImage, CheckpointCommand, ImageShape, SavedReceipts, SnapshotShape } from "../files/mod.ts";
+import type { CheckedImage, CheckpointCommand, ImageShape, SnapshotShape } from "../files/mod.ts";
+import type { SavedReceipts } from "../log/mod.ts";
 import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";

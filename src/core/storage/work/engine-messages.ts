@@ -8,11 +8,17 @@ import type {
   ImageShape,
   LeasedEntries,
   LogDescription,
-  SavedReceipts,
   SnapshotShape,
   WriteLease,
 } from "../files/mod.ts";
-import type { DifferenceScope, EntryReplies, MembershipEntry, SettingsChange, SettingsEntry } from "../log/mod.ts";
+import type {
+  DifferenceScope,
+  EntryReplies,
+  MembershipEntry,
+  SavedReceipts,
+  SettingsChange,
+  SettingsEntry,
+} from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { EntryRows } from "../rows/mod.ts";
 import type { DiskWatch } from "./disk-watch.ts";

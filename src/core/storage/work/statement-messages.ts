@@ -60,7 +60,7 @@ interface RequestHead {
   readonly options: StatementOptions;
   /** The main thread cancels the request through this token. */
   readonly cancelToken: CancelToken;
-  /** The forward ID: 64 bits, never 0. Null if the request needs no deduplication. */
+  /** The ID under which the log stores the reply, or the receipt of an automatic key: 64 bits, never 0. Null if it stores neither. */
   readonly forwardId: bigint | null;
 }
 

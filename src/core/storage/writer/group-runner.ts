@@ -152,14 +152,13 @@ export class GroupRunner {
   #pack(jobs: readonly Job[]): PackedResults {
     const returned: NonNullable<PackedResults["returned"]>[number][] = [];
     for (const job of jobs) {
-      const { id, body, endpoint, forwardId, options } = job.request;
+      const { id, body, endpoint } = job.request;
       packJob(this.#packer, job);
       const runsAgain = job.state.type === "requeued" || restartOf(job) !== null;
       if (runsAgain) this.#parts.collector?.retract(job.attempt);
       if (endpoint === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
-      if (forwardId === null || options.idempotencyKey !== undefined || job.result.type === "stopped")
-        returned.push({ id, body });
+      if (job.deduplication.type !== "forwarded" || job.result.type === "stopped") returned.push({ id, body });
       else freeBytes(body);
     }
     const results = this.#jobs.withUses(this.#packer.take());

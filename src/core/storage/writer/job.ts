@@ -2,6 +2,7 @@ import { AssertionError, assert, hugeBodyBytes, type LogIndex } from "../../base
 import { decodeRecord, type TransactionRecord } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import {
+  type IdempotencyKey,
   isAutomatic,
   liftedTimeoutMs,
   type Move,
@@ -13,7 +14,7 @@ import {
   withRaftIndex,
 } from "../../sql/results/mod.ts";
 import type { Attempt } from "../../sql/statistics/mod.ts";
-import { encodeReplies, type LoggedReply, noReplies } from "../log/mod.ts";
+import { encodeReplies, type LoggedReply, noReplies, recordReply } from "../log/mod.ts";
 import {
   failedRequest,
   type LongWriteAnswer,
@@ -24,9 +25,28 @@ import {
 import type { GroupAttempt } from "./group-attempt.ts";
 import { isOpen, type JobState } from "./job-state.ts";
 
+/** What the writer stores so that a retry of a request doesn't run again. */
+type Deduplication =
+  | { readonly type: "none" }
+  /** The reply goes into the log entry, under a forward ID. */
+  | { readonly type: "forwarded"; readonly id: bigint }
+  /** The receipt becomes a row of `sqlite_requests`. */
+  | { readonly type: "row"; readonly key: IdempotencyKey }
+  /** The receipt goes into the log entry, under a record ID. */
+  | { readonly type: "receipt"; readonly key: IdempotencyKey; readonly id: bigint };
+
+const noDeduplication: Deduplication = { type: "none" };
+
+/** Between threads, a request has its ID and its key in separate fields, because IDs are packed into a typed array. */
+function deduplicationOf({ forwardId: id, options: { idempotencyKey: key } }: WorkRequest): Deduplication {
+  if (key === undefined) return id === null ? noDeduplication : { type: "forwarded", id };
+  return id === null ? { type: "row", key } : { type: "receipt", key, id };
+}
+
 /** One write request of a group. */
 export interface Job {
   readonly request: WorkRequest;
+  readonly deduplication: Deduplication;
   /** The rules by which its statements run and are counted. */
   readonly endpoint: StatementEndpoint;
   body: ParsedBody;
@@ -37,8 +57,8 @@ export interface Job {
   result: RunResult;
   /** What the log entry stores for the request's automatic key (`encodeReceipt`), or null. */
   receipt: Uint8Array | null;
-  /** What the log entry stores if the request has created, copied or renamed a database (`encodeLink`) or loaded one (`loadMark`), or null. */
-  link: LoggedReply | null;
+  /** What the log entry stores if the request has created, copied or renamed a database or loaded one, or null. */
+  lineage: LoggedReply | null;
   /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
   mayHaveChanged: boolean;
   /** Null if it has not run. */
@@ -75,13 +95,14 @@ export function createJob(request: WorkRequest, body = noStatements): Job {
   const isAlone = endpoint === "load" || options.dbTimeoutMs === liftedTimeoutMs || endpoint === "commit";
   return {
     request,
+    deduplication: deduplicationOf(request),
     endpoint: endpoint === "execute" || endpoint === "query" || endpoint === "load" ? endpoint : "request",
     body,
     record: request.endpoint === "record" ? decodeRecord(request.body) : null,
     result: stoppedResult,
     state: { type: "pending", isolation: isAlone ? "alone" : "shared" },
     receipt: null,
-    link: null,
+    lineage: null,
     mayHaveChanged: false,
     tally: null,
     limit: null,
@@ -180,13 +201,11 @@ export function packJob(packer: ResultPacker, job: Job): void {
  */
 export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
-  for (const { request, result, mayHaveChanged, receipt, link } of finished) {
-    const { forwardId, options } = request;
-    if (link !== null && result.type === "json" && result.failure === null) answers.push(link);
-    if (forwardId === null) continue;
-    if (receipt !== null) answers.push({ forwardId, response: { kind: "json", bytes: receipt } });
-    else if (mayHaveChanged && options.idempotencyKey === undefined)
-      answers.push({ forwardId, response: responseOf(request, result) });
+  for (const { request, deduplication, result, mayHaveChanged, receipt, lineage } of finished) {
+    if (lineage !== null && result.type === "json" && result.failure === null) answers.push(lineage);
+    if (deduplication.type === "receipt" && receipt !== null) answers.push(recordReply(deduplication.id, receipt));
+    if (deduplication.type === "forwarded" && mayHaveChanged)
+      answers.push({ forwardId: deduplication.id, response: responseOf(request, result) });
   }
   return answers.length === 0 ? noReplies : encodeReplies(answers);
 }

@@ -53,7 +53,7 @@ export interface OpenDatabase {
 }
 
 /** What identifies a request in `sqlite_requests`. */
-interface Fingerprint {
+interface RequestIdentity {
   readonly key: Uint8Array;
   readonly seq: IdempotencyKey["seq"];
   readonly digest: bigint;
@@ -88,17 +88,17 @@ export class RequestKeys {
 
   /** Runs a request, unless its key is known. */
   run(job: Job, { connection, runner }: OpenDatabase, scope: TransactionScope, limit: RunLimit): GroupRunResult {
-    const { request, state } = job;
-    const { idempotencyKey } = request.options;
-    if (idempotencyKey === undefined || request.format === null || job.endpoint === "query")
+    const { request, state, deduplication } = job;
+    if (!("key" in deduplication) || request.format === null || job.endpoint === "query")
       return runStatements(job, runner, scope, limit);
-    const print = this.#fingerprint(request, idempotencyKey);
+    const idempotencyKey = deduplication.key;
+    const identity = this.#identify(request, idempotencyKey);
     job.receipt = null;
-    const found = idempotencyKey.receipt === undefined ? find(connection, print) : done(idempotencyKey.receipt);
+    const found = idempotencyKey.receipt === undefined ? find(connection, identity) : done(idempotencyKey.receipt);
     if (!found.ok) return refuse(found.error, scope);
-    const known = found.value && judge(found.value, print, request);
+    const known = found.value && judge(found.value, identity, request);
     if (known !== null) return { type: "done", result: known };
-    const isLogged = request.forwardId !== null;
+    const isLogged = deduplication.type === "receipt";
     const hasTable = isLogged || connection.hasTable("sqlite_requests");
     if (!hasTable && !this.#mayCreate) return move("alone", true);
     const outcome: GroupRunResult =
@@ -111,16 +111,28 @@ export class RequestKeys {
         ? outcomeWithoutKey(request, idempotencyKey, outcome.result, runner, scope, limit)
         : null;
     if (unstored !== null) return unstored;
-    const receipt = receiptOf(print, outcome.result, idempotencyKey);
+    const receipt = receiptOf(identity, outcome.result, idempotencyKey);
     if (isLogged) {
       job.receipt = encodeReceipt(receipt, idempotencyKey.owner);
       return outcome;
     }
+    const stored = this.#storeRow(connection, identity.key, receipt, hasTable, found.value === null);
+    return stored.ok ? outcome : refuse(stored.error, scope);
+  }
+
+  /** Creates the table if necessary, and leaves the client's `changes()` and `last_insert_rowid()` as they were. */
+  #storeRow(
+    connection: SqlConnection,
+    key: Uint8Array,
+    receipt: Receipt,
+    hasTable: boolean,
+    isNew: boolean,
+  ): Outcome<null, SqlError> {
     const counters = connection.counters();
     const created = hasTable ? null : connection.runOnSchema(ownTables.sqlite_requests);
-    const stored = created?.ok === false ? created : this.#store(connection, print.key, receipt, found.value === null);
+    const stored = created?.ok === false ? created : this.#store(connection, key, receipt, isNew);
     connection.restoreCounters(counters);
-    return stored.ok ? outcome : refuse(stored.error, scope);
+    return stored;
   }
 
   #store(connection: SqlConnection, key: Uint8Array, receipt: Receipt, isNew: boolean): Outcome<null, SqlError> {
@@ -160,10 +172,10 @@ export class RequestKeys {
   }
 
   /** The result is valid until the next call. Its calculation is part of the data format. */
-  #fingerprint(
+  #identify(
     { endpoint, format, body, options }: StatementRequest,
     { key, seq, outer }: IdempotencyKey,
-  ): Fingerprint {
+  ): RequestIdentity {
     const { hasher } = this.#parts;
     const text = this.#encode(key);
     this.#key.setBigUint64(0, hasher.hash64(text, 1n));
@@ -224,7 +236,7 @@ function outcomeWithoutKey(
 }
 
 /** Returns the key's row in `sqlite_requests`, or null. An automatic key has one if it was used during a rolling upgrade. */
-function find(connection: SqlConnection, { key }: Fingerprint): Outcome<Receipt | null, SqlError> {
+function find(connection: SqlConnection, { key }: RequestIdentity): Outcome<Receipt | null, SqlError> {
   if (!connection.hasTable("sqlite_requests")) return done(null);
   const read = (row: SqlStatement): Receipt => ({
     seq: row.columnType(0) === StorageClass.null ? null : row.columnNumber(0),
@@ -236,7 +248,7 @@ function find(connection: SqlConnection, { key }: Fingerprint): Outcome<Receipt 
   return connection.runNested(findSql, (statement) => statement.bindBlob(1, key), read);
 }
 
-function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: IdempotencyKey): Receipt {
+function receiptOf({ seq, digest }: RequestIdentity, reply: JsonReply, { outer }: IdempotencyKey): Receipt {
   const body = outer === undefined ? reply.body : encoder.encode(outer.answer);
   const answer = packed(body);
   const kept = answer.length > storedBytesMax ? new Uint8Array(0) : answer;
@@ -244,7 +256,7 @@ function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: Id
 }
 
 /** Returns the answer to a request whose key has this receipt, or null if the request is newer. */
-function judge(receipt: Receipt, { seq, digest }: Fingerprint, request: StatementRequest): RunResult | null {
+function judge(receipt: Receipt, { seq, digest }: RequestIdentity, request: StatementRequest): RunResult | null {
   if (seq !== null && receipt.seq !== null && seq !== receipt.seq) {
     if (seq > receipt.seq) return null;
     const message = `expected a sequence number of at least ${receipt.seq} for this idempotency key, found ${seq}`;

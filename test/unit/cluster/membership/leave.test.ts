@@ -3,6 +3,7 @@ import { nodeId, term } from "../../../../src/core/base/mod.ts";
 import { GracefulLeave } from "../../../../src/core/cluster/membership/leave.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
 import { NoNetwork } from "../../../../src/core/peers/transport/mod.ts";
+import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
 import { LocalOperations } from "../../../../src/core/requests/local/mod.ts";
 import { configOf } from "../../../support/config-fixture.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
@@ -19,6 +20,7 @@ test("a stopping leader transfers leadership even while an abandoned transaction
   const { clock, timers } = harness;
   const local = new LocalOperations(
     host,
+    new AutomaticKeys(host, clock),
     { clock, timers, entropy: { fill: () => undefined } },
     transactionLimits,
     () => null,

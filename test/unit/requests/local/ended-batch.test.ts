@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logIndex, protocolTexts } from "../../../../src/core/base/mod.ts";
+import { RecentWrites } from "../../../../src/core/requests/deduplication/recent-writes.ts";
 import { endedBatchReply } from "../../../../src/core/requests/local/activity.ts";
-import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.ts";
 import { decodeErrors, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 
 const batchOf = (lengths: readonly number[]): Uint8Array => joinBatch(lengths.map((length) => new Uint8Array(length)));

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex } from "../../../../src/core/base/mod.ts";
+import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
 import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
 import type { Reply } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
@@ -19,6 +20,7 @@ function begin() {
   const ports = { clock, timers: { after, soon: () => {} }, entropy: { fill: () => {} } };
   const local = new LocalOperations(
     host,
+    new AutomaticKeys(host, ports.clock),
     ports,
     transactionLimits,
     () => null,

@@ -1,8 +1,8 @@
 import { logIndex, nodeId, type RequestId, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState, NodeEvent } from "../../../../src/core/consensus/node/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
+import { RecentWrites } from "../../../../src/core/requests/deduplication/recent-writes.ts";
 import { LongWrites } from "../../../../src/core/requests/local/long-writes.ts";
-import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.ts";
 import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
 import type { Task } from "../../../../src/core/requests/local/task.ts";
 import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";

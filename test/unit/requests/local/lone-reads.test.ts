@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
 import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
@@ -16,6 +17,7 @@ test.each([
   const ports = { clock: time, timers: time, entropy: { fill: () => {} } };
   const local = new LocalOperations(
     host,
+    new AutomaticKeys(host, ports.clock),
     ports,
     transactionLimits,
     () => null,

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../src/core/base/mod.ts";
+import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
 import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
 import type { SettingsChange } from "../../../../src/core/storage/log/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
@@ -15,7 +16,14 @@ const ports = {
 function changeUnderLock(change: SettingsChange) {
   const host = new HostDouble();
   const holder = host.writeLock.acquire(nothing);
-  const local = new LocalOperations(host, ports, transactionLimits, () => null, nothing);
+  const local = new LocalOperations(
+    host,
+    new AutomaticKeys(host, ports.clock),
+    ports,
+    transactionLimits,
+    () => null,
+    nothing,
+  );
   return { host, holder, changed: local.cluster.changeSettings(change, term(3)) };
 }
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import { decodeErrors, joinBatch } from "../../../../src/core/sql/request/mod.ts";
-import { decodeReplies, type EntryReplies, loadMark, loadMarkKeyOf } from "../../../../src/core/storage/log/mod.ts";
+import { decodeReplies, type EntryReplies, loadRecordOf } from "../../../../src/core/storage/log/mod.ts";
 import { type FromEngine, packRequests, unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { SmallNode } from "../workers/small-node.ts";
 import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
@@ -104,7 +104,7 @@ describe("replies stored in a group commit's log entries", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = "INSERT INTO t VALUES(Inf)";
     expect(run({ forwardId: 1n, endpoint: "load", sql })).toEqual([
-      `${index}: ${loadMarkKeyOf(0n)} json ${new TextDecoder().decode(loadMark)}`,
+      `${index}: ${loadRecordOf().forwardId} json ${new TextDecoder().decode(loadRecordOf().response?.bytes)}`,
       `${index}: 1 json {"results":[{}]}`,
     ]);
   });

@@ -1,53 +1,15 @@
 import { expect, test } from "vitest";
-import { protocolTexts } from "../../../../src/core/base/mod.ts";
 import {
-  type AutomaticKey,
   type ClockFacts,
   decideByClock,
   decideByTicket,
-  formatProvisionalTicket,
   type KeyDecision,
-  parseAutomaticKey,
   type TicketFacts,
-} from "../../../../src/core/requests/local/automatic-key-rules.ts";
+} from "../../../../src/core/requests/deduplication/automatic-key-rules.ts";
 
 const ticket = { history: "0000000a", index: 16, isResumed: false, isProvisional: false };
 const resumed = { ...ticket, isResumed: true };
 const provisional = { ...ticket, isProvisional: true };
-const ticketText = "0000000a00000000000010";
-const slot = `0:quolite-at-0000000000000004${"b".repeat(16)}`;
-
-test.each<[string, string, Partial<AutomaticKey>]>([
-  ["a key of 0.3.0", slot, { text: slot, id: 5n, seq: 3, ticket: null, canRenew: false }],
-  ["a ticket", `${slot}${ticketText}0`, { id: 5n, ticket, isTicketRequest: false }],
-  ["a resumed call", `${slot}${ticketText}1`, { id: 5n, ticket: resumed, text: `${slot}${ticketText}0` }],
-  ["a later try of a grant", `${slot}${ticketText}0\n2`, { id: 9n, ticket }],
-  ["a request for a ticket", `0:${protocolTexts.ticketSlot}${ticketText}0`, { isTicketRequest: true, canRenew: true }],
-])("parses %s", (_, key, expected) => {
-  expect(parseAutomaticKey({ key, seq: 3 })).toMatchObject(expected);
-});
-
-test.each([
-  [0, 0],
-  [16, 16],
-  [2 ** 40, 2 ** 32 - 1],
-])("a ticket from the index %i is provisional only for the write to which it was offered", (commitIndex, index) => {
-  const seq = 1_798_813_056_848_000;
-  const text = formatProvisionalTicket(ticket.history, commitIndex, { random: "0000000000000004", seq });
-  const keys = [
-    { key: slot + text, seq },
-    { key: slot + text, seq: seq + 1 },
-    { key: slot.replace("at-0", "at-1") + text, seq },
-  ];
-  expect(keys.map((key) => parseAutomaticKey(key)?.ticket)).toEqual(
-    [true, false, false].map((isProvisional) => ({ ...ticket, index, isProvisional })),
-  );
-});
-
-test("a key without the prefix or a number is not automatic", () => {
-  expect(parseAutomaticKey({ key: "0:order-17", seq: 3 })).toBeNull();
-  expect(parseAutomaticKey({ key: slot, seq: null })).toBeNull();
-});
 
 const accept: KeyDecision = { type: "accept" };
 const unknown: KeyDecision = { type: "unknown" };

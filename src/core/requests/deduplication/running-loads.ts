@@ -1,6 +1,6 @@
 import type { Clock } from "../../ports/mod.ts";
 import { type Naming, namingOf, parseDatabaseCommand } from "../../sql/request/mod.ts";
-import type { NodeWork } from "./request-routing.ts";
+import type { NodeWork } from "../local/mod.ts";
 
 interface Load {
   /** Undefined if the load replaces all databases. */

@@ -14,16 +14,9 @@
  *
  * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
  */
-import { protocolTexts } from "../../base/mod.ts";
-import type { IdempotencyKey } from "../../sql/results/mod.ts";
-import { aheadUsMax } from "./receipt-cache.ts";
+import type { KeyTicket } from "../../base/protocol/mod.ts";
+import { aheadUsMax } from "./receipt-table.ts";
 
-/** The random part, then a ticket's history and index and 1 for a resumed call. The number after the line break is the try of a lease's grant. */
-const keyPattern = /^0:quolite-at-([\da-f]{16})(?:[\da-f]{16}([\da-f]{8})([\da-f]{14})([01])|[\da-f]*)(?:\n(\d+))?$/;
-/** A client that can renew tickets puts its mark after the key's first 24 hexadecimal digits. */
-const markOffset = "0:quolite-at-".length + 24;
-/** The random part of the key with which a client asks for a ticket. */
-const ticketRequest = "0".repeat(16);
 /** Limits the number of a write with a ticket, because it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
 const ticketAheadUsMax = 7 * 86_400_000_000;
 /**
@@ -33,72 +26,6 @@ const ticketAheadUsMax = 7 * 86_400_000_000;
 const restoreMsMin = 100;
 /** Longer than any client retries a write. */
 const completeMsMax = 3_600_000;
-/** In a provisional ticket, a fingerprint replaces the first 6 of the index's 14 digits. It begins with `f`, unlike any real index. */
-const fingerprintLength = 6;
-const provisionalIndexMax = 0xffff_ffff;
-
-export interface KeyTicket {
-  readonly history: string;
-  readonly index: number;
-  /** Whether the application is repeating a call with the key from its error. */
-  readonly isResumed: boolean;
-  /** Whether a new cluster offered the ticket to this very write. */
-  readonly isProvisional: boolean;
-}
-
-export interface AutomaticKey {
-  /** The key as the first call sent it, even if this call is resumed. */
-  readonly text: string;
-  /** Combined with a database's scope, this names the key's receipt. Each try of a lease's grant gets the next odd number. */
-  readonly id: bigint;
-  readonly seq: number;
-  /** The key's random part, in hexadecimal. */
-  readonly random: string;
-  /** Null for a client of 0.3.0. */
-  readonly ticket: KeyTicket | null;
-  /** Whether the client understands the offer of a new ticket. */
-  readonly canRenew: boolean;
-  readonly isTicketRequest: boolean;
-}
-
-type WriteIdentity = Pick<AutomaticKey, "random" | "seq">;
-
-const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, "0");
-
-/** One in a million other writes has the same fingerprint, and is then judged as strictly. */
-function fingerprintOf({ random, seq }: WriteIdentity): string {
-  const prime = 999_983;
-  return `f${hex((Number.parseInt(random.slice(0, 8), 16) + (seq % prime)) % prime, fingerprintLength - 1)}`;
-}
-
-export const formatTicket = (history: string, index: number): string => `${history}${hex(index, 14)}0`;
-
-/** An index that doesn't fit is lowered, which is always safe. */
-export const formatProvisionalTicket = (history: string, index: number, write: WriteIdentity): string =>
-  `${history}${fingerprintOf(write)}${hex(Math.min(index, provisionalIndexMax), 8)}0`;
-
-function parseTicketIndex(digits: string, write: WriteIdentity): Pick<KeyTicket, "index" | "isProvisional"> {
-  if (!digits.startsWith("f")) return { index: Number.parseInt(digits, 16), isProvisional: false };
-  const index = Number.parseInt(digits.slice(fingerprintLength), 16);
-  return { index, isProvisional: digits.startsWith(fingerprintOf(write)) };
-}
-
-/** Returns null for a key that the application has chosen. */
-export function parseAutomaticKey({ key, seq }: IdempotencyKey): AutomaticKey | null {
-  const [, random, history = "", index, resumed, tries = 0] = keyPattern.exec(key) ?? [];
-  if (random === undefined || seq === null) return null;
-  const isResumed = resumed === "1";
-  const ticket = index === undefined ? null : { history, isResumed, ...parseTicketIndex(index, { random, seq }) };
-  return {
-    text: isResumed ? key.replace(/1$/, "0") : key,
-    id: BigInt.asUintN(64, (BigInt(`0x${random}`) | 1n) + 2n * BigInt(tries)),
-    seq,
-    random,
-    ticket,
-    canRenew: key.startsWith(protocolTexts.renewalMark, markOffset),
-    isTicketRequest: ticket !== null && random === ticketRequest,
-  };
-}
 
 export type KeyDecision =
   /** The write is new, or a repetition whose receipt keeps it from running again. */

@@ -1,17 +1,12 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { decodeReplies, type EntryReplies, isReceipt, type LoggedReply } from "../../storage/log/mod.ts";
-import { ReceiptCache } from "./receipt-cache.ts";
+import { decodeKeyRecord, decodeReplies, type EntryReplies, isReceipt } from "../../storage/log/mod.ts";
+import type { KnownWrites, RecentWrite, RequestContext } from "../local/mod.ts";
+import { ReceiptTable } from "./receipt-table.ts";
 
-/** An idempotent write and its cached reply. */
-export interface RecentWrite {
-  readonly forwardId: bigint;
-  readonly index: LogIndex;
-  readonly answer:
-    | { readonly type: "logged"; readonly response: LoggedReply["response"] }
-    /** The write is not in the log, because it changed nothing or was refused. `reply` is null if it was too large to cache. */
-    | { readonly type: "given"; readonly reply: Reply | null };
+export interface DeduplicationHost extends RequestContext {
+  readonly recent: RecentWrites;
 }
 
 interface RecentWritesLimits {
@@ -29,8 +24,8 @@ const givenBytesMax = 1024;
  * Deduplication cache: the most recent idempotent writes in this node's log, plus replies to writes that changed nothing. A retry is looked
  * up here to find out whether it has already been applied.
  */
-export class RecentWrites {
-  readonly receipts: ReceiptCache;
+export class RecentWrites implements KnownWrites {
+  readonly receipts: ReceiptTable;
   readonly #limits: RecentWritesLimits;
   /** In insertion order, oldest first. */
   readonly #byForwardId = new Map<bigint, RecentWrite>();
@@ -44,7 +39,7 @@ export class RecentWrites {
 
   /** Writes up to the entry `start` are unknown. */
   constructor(start: LogIndex, clock: Clock, limits: RecentWritesLimits = defaultLimits) {
-    this.receipts = new ReceiptCache(clock);
+    this.receipts = new ReceiptTable(clock);
     this.#knownAfter = start;
     this.#committed = start;
     this.#limits = limits;
@@ -69,7 +64,8 @@ export class RecentWrites {
   logged(entries: readonly EntryReplies[], frames: readonly { index: LogIndex; image: string | null }[] = []): void {
     for (const { index, bytes } of entries)
       for (const { forwardId, response } of decodeReplies(bytes) ?? [])
-        if (response !== null && isReceipt(response.bytes)) this.receipts.logged(forwardId, index, response.bytes);
+        if (response !== null && isReceipt(response.bytes))
+          this.receipts.logged(decodeKeyRecord(forwardId, index, response.bytes));
         else this.#remember({ forwardId, index, answer: { type: "logged", response } });
     for (const { index, image } of frames) if (image !== null) this.receipts.replaced(index);
   }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
-import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.ts";
+import { RecentWrites } from "../../../../src/core/requests/deduplication/recent-writes.ts";
 import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 

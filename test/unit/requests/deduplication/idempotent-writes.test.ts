@@ -2,12 +2,15 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ForwardAttempt } from "../../../../src/core/peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../../../src/core/ports/mod.ts";
-import { type IdempotentResult, IdempotentWrites } from "../../../../src/core/requests/local/idempotent-writes.ts";
+import {
+  type IdempotentResult,
+  IdempotentWrites,
+} from "../../../../src/core/requests/deduplication/idempotent-writes.ts";
 import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
 import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
-import { HostDouble } from "./host-double.ts";
+import { HostDouble } from "../local/host-double.ts";
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 const answerText = `{"results":[{"rows_affected":1}]}`;

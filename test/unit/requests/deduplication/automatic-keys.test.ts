@@ -1,12 +1,14 @@
 import { expect, test } from "vitest";
 import { logIndex, protocolTexts } from "../../../../src/core/base/mod.ts";
-import { AutomaticKeys, type MemberSupport } from "../../../../src/core/requests/local/automatic-keys.ts";
+import { AutomaticKeys, type MemberSupport } from "../../../../src/core/requests/deduplication/automatic-keys.ts";
+import { RecentWrites } from "../../../../src/core/requests/deduplication/mod.ts";
+import type { DeduplicationHost } from "../../../../src/core/requests/deduplication/recent-writes.ts";
 import { FileLoads } from "../../../../src/core/requests/local/file-loads.ts";
-import { type LocalReply, RecentWrites, type UploadOutcome } from "../../../../src/core/requests/local/mod.ts";
-import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
+import type { LocalReply, UploadOutcome } from "../../../../src/core/requests/local/mod.ts";
 import { internalOptions } from "../../../../src/core/service/mod.ts";
 import { idempotencyKeyOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import { encodeLink, encodeReceipt, loadMark, loadMarkKeyOf, scopeOf } from "../../../../src/core/storage/log/mod.ts";
+import { encodeReceipt, loadRecordOf, recordReply, renameRecordOf } from "../../../../src/core/storage/log/mod.ts";
+import { logRecord } from "./logged-records.ts";
 
 const nowMs = 1_000_000;
 const clock = { nowMs: () => nowMs, monotonicMs: () => 0 };
@@ -34,7 +36,7 @@ function leader(state: MemberSupport["states"]["receipts"]) {
       },
     },
     historyAt: () => "0000000a",
-  } as unknown as RequestContext;
+  } as unknown as DeduplicationHost;
   const keys = new AutomaticKeys(host, clock);
   keys.members = { states: { receipts: state, "ticket-renewal": state, "provisional-tickets": state }, asking: null };
   /** Returns where the write's key goes, or that it is refused. */
@@ -63,10 +65,10 @@ test.each([
   (state, ...places) => {
     const { receipts, send } = leader(state);
     const first = send();
-    receipts.logged(
-      7n,
-      logIndex(1),
-      encodeReceipt({ seq: 1, digest: 0n, failed: false, size: 0, answer: new Uint8Array() }),
+    logRecord(
+      receipts,
+      1,
+      recordReply(7n, encodeReceipt({ seq: 1, digest: 0n, failed: false, size: 0, answer: new Uint8Array() })),
     );
     expect([first, send()]).toEqual(places);
   },
@@ -139,8 +141,8 @@ test.each([
 ])("after a load into %s, the next leader judges a provisional ticket for acme as %s", (database, expected) => {
   const [first, next] = [leader("all"), leader("all")];
   const ticket = offerOf(first.keys);
-  first.receipts.logged(loadMarkKeyOf(scopeOf(database)), logIndex(21), loadMark);
-  if (database === "renamed") first.receipts.logged(scopeOf("acme"), logIndex(22), encodeLink(database));
+  logRecord(first.receipts, 21, loadRecordOf(database));
+  if (database === "renamed") logRecord(first.receipts, 22, renameRecordOf("acme", database));
   next.receipts.restore(first.receipts.save(logIndex(22)), logIndex(22), logIndex(22));
   expect([next.send(1, ticket), next.send(2, ticket)]).toEqual([expected, "log"]);
 });
@@ -195,7 +197,7 @@ test.each([
   (command, expected) => {
     const { receipts, keys, send } = leader("all");
     const ticket = offerOf(keys);
-    receipts.logged(loadMarkKeyOf(scopeOf("staging")), logIndex(21), loadMark);
+    logRecord(receipts, 21, loadRecordOf("staging"));
     const body = new TextEncoder().encode(JSON.stringify(command));
     const end = keys.loads.track({ endpoint: "catalog", format: null, body, requestOptions: internalOptions("weak") });
     expect(send(1, ticket)).toBe(expected);
@@ -207,10 +209,10 @@ test.each([
 test("a provisional ticket stays expired after the load's mark is evicted", () => {
   const { receipts, keys, send } = leader("all");
   const ticket = offerOf(keys);
-  receipts.logged(loadMarkKeyOf(scopeOf("acme")), logIndex(21), loadMark);
+  logRecord(receipts, 21, loadRecordOf("acme"));
   for (let index = 22; index < 130; index += 2) {
-    receipts.logged(scopeOf("other"), logIndex(index), encodeLink("acme"));
-    receipts.logged(scopeOf("acme"), logIndex(index + 1), encodeLink("other"));
+    logRecord(receipts, index, renameRecordOf("other", "acme"));
+    logRecord(receipts, index + 1, renameRecordOf("acme", "other"));
   }
   expect(send(1, ticket)).toBe("refused");
 });

@@ -12,13 +12,17 @@ import {
   refusal,
   withRaftIndex,
 } from "../../sql/results/mod.ts";
-import { notKept } from "./open-transaction.ts";
-import type { RecentWrite } from "./recent-writes.ts";
-import type { Fate, LocalReply } from "./refusal-reply.ts";
-import { canceled, type UnknownOutcome } from "./refusal-reply.ts";
-import { leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
-import type { NodeWork } from "./request-routing.ts";
-import { StatementTask } from "./statement-task.ts";
+import type { Fate, LocalReply, NodeWork } from "../local/mod.ts";
+import {
+  canceled,
+  leadsIn,
+  notKept,
+  type RecentWrite,
+  StatementTask,
+  type UnknownOutcome,
+  type WorkOrigin,
+} from "../local/mod.ts";
+import type { DeduplicationHost } from "./recent-writes.ts";
 
 /** The outcome of one attempt of an idempotent write. */
 export type IdempotentResult =
@@ -49,10 +53,10 @@ const forgotten: UnknownOutcome = { type: "unknown", reason: reasonTexts.forgott
  * so a delayed one can't start in another term. Within a term, the final reply for each forward ID is cached.
  */
 export class IdempotentWrites {
-  readonly #host: RequestContext;
+  readonly #host: DeduplicationHost;
   readonly #running = new Map<bigint, RunningWrite>();
 
-  constructor(host: RequestContext) {
+  constructor(host: DeduplicationHost) {
     this.#host = host;
   }
 
@@ -73,13 +77,11 @@ export class IdempotentWrites {
         continue;
       }
       const known = recent.find(id);
-      if (known !== null) {
-        if (await recent.isCommitted(known)) return this.#replyOf(known, work);
-        continue;
-      }
-      if (!recent.covers(sinceIndex)) return isRetry ? forgotten : this.#outdated(caller);
-      return outcomeOf(await this.#start(work, forwardId, caller), forwardId, caller);
+      if (known === null) break;
+      if (await recent.isCommitted(known)) return this.#replyOf(known, work);
     }
+    if (!recent.covers(sinceIndex)) return isRetry ? forgotten : this.#outdated(caller);
+    return outcomeOf(await this.#start(work, forwardId, caller), forwardId, caller);
   }
 
   /** Writes that changed nothing can fill the cache without any commit. No index is recent enough then, until a strong read adds an entry. */

@@ -1,20 +1,30 @@
-import { protocolTexts } from "../../base/mod.ts";
-import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
-import { refusal } from "../../sql/results/mod.ts";
-import { isOfWrite, ownerOf, rankOf, scopeOf } from "../../storage/log/mod.ts";
-import { endedReply } from "./activity.ts";
 import {
   type AutomaticKey,
-  decideByClock,
-  decideByTicket,
+  formatOffer,
   formatProvisionalTicket,
   formatTicket,
-  type KeyDecision,
+  formatTicketAnswer,
   parseAutomaticKey,
-} from "./automatic-key-rules.ts";
-import { canceled, type LocalReply } from "./refusal-reply.ts";
-import { leadsIn, type RequestContext } from "./request-context.ts";
-import type { NodeWork } from "./request-routing.ts";
+  unknownEnding,
+  wrongClock,
+} from "../../base/protocol/mod.ts";
+import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
+import { refusal } from "../../sql/results/mod.ts";
+import { ownerOf, recordIdOf, scopeOf, subjectOfKey } from "../../storage/log/mod.ts";
+import type { NodeWork } from "../local/mod.ts";
+import {
+  canceled,
+  type EndWork,
+  endedReply,
+  type KeyGate,
+  type LocalReply,
+  leadsIn,
+  onlyReading,
+  type StartWork,
+} from "../local/mod.ts";
+import { decideByClock, decideByTicket, type KeyDecision } from "./automatic-key-rules.ts";
+import { type Evidence, evidenceFor, wasLoaded } from "./database-lineage.ts";
+import type { DeduplicationHost } from "./recent-writes.ts";
 import { RunningLoads } from "./running-loads.ts";
 
 /** Whether the members look for automatic keys in the log, renew tickets, and read provisional ones. */
@@ -26,40 +36,20 @@ export interface MemberSupport {
   readonly asking: Promise<unknown> | null;
 }
 
-type Ended = (reply: LocalReply) => void;
-type Start = (work: NodeWork, ended: Ended) => void;
-
-/** What the leader's receipts say about a write. */
-interface ReceiptSearch {
-  readonly database: string;
-  readonly scope: bigint;
-  /** The automatic key's ID in that scope. */
-  readonly key: bigint;
-  readonly hasRecord: boolean;
-  readonly isRepeated: boolean;
-  readonly forgottenIndex: number;
-}
-
 /** The number of ended writes that are remembered. */
 const endedMax = 1_000;
 
 const unknownWrite = (offer = ""): LocalReply =>
   refusal(
     "IDEMPOTENCY_SEQ_STALE",
-    `this idempotency key is older than the leader's receipts, or than a restore, load or recovery${offer}${protocolTexts.unknownEnding}`,
+    `this idempotency key is older than the leader's receipts, or than a restore, load or recovery${offer}${unknownEnding}`,
   );
-
-/** For a request that a follower begins. If it turns out to write, it must pass `AutomaticKeys`, even if this node leads by then. */
-export const onlyReading = (work: NodeWork): NodeWork => ({
-  ...work,
-  write: { forwardId: null, isAllowed: () => false },
-});
 
 /**
  * Deduplicates the writes of quolite's own clients by receipts in the log, so that their keys leave nothing in the database.
  * `automatic-key-rules.ts` explains how a write is judged.
  */
-export class AutomaticKeys {
+export class AutomaticKeys implements KeyGate {
   /** Set once the node is fully constructed. Until all members have the ability, the keys are stored like explicit ones. */
   members: MemberSupport = {
     states: { receipts: "all", "ticket-renewal": "all", "provisional-tickets": "all" },
@@ -68,7 +58,7 @@ export class AutomaticKeys {
   /** Whether this process began with an empty data directory, and writes or restores a backup, as every node without a volume does. */
   mayLackVolume = false;
   readonly loads: RunningLoads;
-  readonly #host: RequestContext;
+  readonly #host: DeduplicationHost;
   readonly #clock: Clock;
   /** The keys with a write in progress, whose receipt may be missing yet. */
   readonly #running = new Map<bigint, Promise<void>>();
@@ -77,7 +67,7 @@ export class AutomaticKeys {
   /** Writes that an administrator has ended. Their clients send them again if the reply gets lost. */
   readonly #endedSeqs = new Map<bigint, number>();
 
-  constructor(host: RequestContext, clock: Clock) {
+  constructor(host: DeduplicationHost, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
     this.loads = new RunningLoads(clock);
@@ -89,33 +79,31 @@ export class AutomaticKeys {
   }
 
   /** Calls `start` with the request as the writer needs it, or `ended` with a refusal. */
-  run(work: NodeWork, caller: ConnectionInfo, start: Start, ended: Ended): void {
+  run(work: NodeWork, caller: ConnectionInfo, start: StartWork, ended: EndWork): void {
     const { options } = work.requestOptions;
     const { idempotencyKey, database = "" } = options;
-    const automatic = idempotencyKey && parseAutomaticKey(idempotencyKey);
+    const automatic = idempotencyKey && parseAutomaticKey(idempotencyKey.key, idempotencyKey.seq);
     if (!automatic) return void start(work, ended);
     const host = this.#host;
     if (host.cluster.role !== "leader") return void start(onlyReading(work), ended);
     if (automatic.isTicketRequest) return void ended(this.#ticketReply(automatic.canRenew));
     const { seq } = automatic;
     const scope = scopeOf(database);
-    const key = automatic.id ^ scope;
+    const key = recordIdOf(subjectOfKey(automatic.random, automatic.tries), scope);
     const wait = this.#running.get(key) ?? this.#pendingSupport;
     if (wait !== null)
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     const isLogged = this.#logsReceipts;
-    const { record, forgottenIndex } = host.recent.receipts.lookUp(key, scope);
-    const isRepeated = record !== undefined && isOfWrite(record) && rankOf(record) >= seq;
-    if (!isRepeated && this.#endedSeqs.get(key) === seq) return void ended(endedReply);
-    const search = { database, scope, key, hasRecord: record !== undefined, isRepeated, forgottenIndex };
-    const decision = this.#decide(automatic, search, isLogged);
+    const evidence = evidenceFor(host.recent.receipts, automatic, scope);
+    if (evidence.known === undefined && this.#endedSeqs.get(key) === seq) return void ended(endedReply);
+    const decision = this.#decide(automatic, database, evidence, isLogged);
     if (decision.type !== "accept") return void ended(this.#refusalOf(decision, automatic));
 
     const { term } = host.cluster;
     const judged = {
       ...idempotencyKey,
       key: automatic.text,
-      receipt: isRepeated ? record : undefined,
+      receipt: evidence.known,
       owner: ownerOf(scope),
     };
     const keyed: NodeWork = {
@@ -149,16 +137,17 @@ export class AutomaticKeys {
   }
 
   /** Gathers the facts for the rule that applies to the key. */
-  #decide({ seq, ticket, canRenew }: AutomaticKey, search: ReceiptSearch, isLogged: boolean): KeyDecision {
-    const { database, scope, key, hasRecord, isRepeated, forgottenIndex } = search;
+  #decide(
+    { seq, ticket, canRenew }: AutomaticKey,
+    database: string,
+    evidence: Evidence,
+    isLogged: boolean,
+  ): KeyDecision {
+    const { known, forgottenIndex, forgottenSeq, hasNewestReceipt, completeMs, hasRun, isHiddenByLoad } = evidence;
     const host = this.#host;
-    const { receipts } = host.recent;
+    const isRepeated = known !== undefined;
     const nowUs = Math.floor(this.#clock.nowMs() * 1000);
-    if (ticket === null) {
-      const hasNewestReceipt = hasRecord && forgottenIndex === 0;
-      return decideByClock({ seq, nowUs, isRepeated, forgottenSeq: receipts.forgottenSeq, hasNewestReceipt });
-    }
-    const loadIndex = ticket.isResumed ? receipts.lastLoad(scope) : 0;
+    if (ticket === null) return decideByClock({ seq, nowUs, isRepeated, forgottenSeq, hasNewestReceipt });
     return decideByTicket({
       seq,
       nowUs,
@@ -167,11 +156,11 @@ export class AutomaticKeys {
       history: host.historyAt(host.cluster.term),
       lastIndex: host.node.lastIndex,
       forgottenIndex,
-      completeMs: receipts.completeMs(forgottenIndex),
-      hasRun: receipts.hasRun(key, seq),
+      completeMs,
+      hasRun,
       loadingMs: this.loads.ageMs(database),
       isExpired: ticket.isProvisional && this.#mayHaveLoadedData(database),
-      isHiddenByLoad: ticket.index < loadIndex && !receipts.hasRun(key, seq, loadIndex),
+      isHiddenByLoad,
       mayOffer: canRenew && isLogged,
       mayOfferProvisional: this.members.states["provisional-tickets"] === "all",
     });
@@ -181,7 +170,7 @@ export class AutomaticKeys {
     const { receipts } = this.#host.recent;
     return this.loads
       .sourcesOf(database)
-      .some((name) => this.loads.ageMs(name) !== null || receipts.wasLoaded(scopeOf(name)));
+      .some((name) => this.loads.ageMs(name) !== null || wasLoaded(receipts, scopeOf(name)));
   }
 
   #rememberEnded(key: bigint, seq: number): void {
@@ -198,26 +187,24 @@ export class AutomaticKeys {
       : formatTicket(history, host.node.commitIndex);
   }
 
-  /** `seq` is for a leader of 0.3.0 that takes over, which expects the time. A ticket `lasts` if any later leader would renew it. */
   #ticketReply(canRenew: boolean): LocalReply {
     // If each restart is a restore, a write that a proxy refuses meanwhile would end as unknown, whereas a request for a ticket just waits.
     const isTransient = this.mayLackVolume && this.#host.cluster.configuration.members.length === 1;
-    const lasts = (canRenew && !isTransient && this.members.states["ticket-renewal"] === "all") || undefined;
-    const body = JSON.stringify({ seq: Math.floor(this.#clock.nowMs() * 1000), ticket: this.#ticket(), lasts });
+    const lasts = canRenew && !isTransient && this.members.states["ticket-renewal"] === "all";
+    const body = formatTicketAnswer({ seq: Math.floor(this.#clock.nowMs() * 1000), ticket: this.#ticket(), lasts });
     return { type: "json", body: new TextEncoder().encode(body), failure: null };
   }
 
-  /** Clients read the ticket and the numbers in these messages. */
   #refusalOf(decision: Exclude<KeyDecision, { type: "accept" }>, key: AutomaticKey): LocalReply {
     switch (decision.type) {
       case "unknown":
         return unknownWrite();
       case "offer-ticket": {
         const ticket = this.#ticket(decision.isProvisional ? key : null);
-        return unknownWrite(` (ticket ${ticket} is for writes younger than ${decision.ageMsMax} ms)`);
+        return unknownWrite(` (${formatOffer({ ticket, ageMsMax: decision.ageMsMax })})`);
       }
       case "wrong-clock": {
-        const message = `${protocolTexts.wrongClock}${decision.advisedSeq} for this idempotency key, found ${key.seq}`;
+        const message = `${wrongClock}${decision.advisedSeq} for this idempotency key, found ${key.seq}`;
         return refusal("IDEMPOTENCY_SEQ_STALE", message);
       }
     }
