@@ -98,6 +98,21 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     },
   );
 
+  test("PRAGMA optimize analyzes a single table, although SQLite calls it a read", async () => {
+    const { db, newStream } = await start(name);
+    await db.exec(`${people}; ${insertAda}`);
+    const requests = [
+      () => newStream()("PRAGMA optimize"),
+      () => db.exec("BEGIN; PRAGMA main.optimize(0x10002); COMMIT"),
+      () => db.fetch("/db/request", postOf(["PRAGMA optimize"])),
+    ];
+    for (const [at, send] of requests.entries()) {
+      await db.exec(`CREATE INDEX by_name_${at} ON person(name)`);
+      await send();
+      expect(await db.query("SELECT idx FROM sqlite_stat1")).toContainEqual({ idx: `by_name_${at}` });
+    }
+  });
+
   test("a stream goes on after a failed ALTER COLUMN, and after it has set auto_vacuum", async () => {
     const { db, newStream } = await start(name);
     const stream = newStream();
@@ -271,5 +286,12 @@ test("a token that may only read can't store statistics from a transaction", asy
   const { secret } = await db.tokens.create("reader", { perms: ["query"] });
   const stream = newStream({ authorization: `Bearer ${secret}` });
   await expect(stream("BEGIN", "SELECT * FROM pragma_optimize(0x10002)")).rejects.toThrow("not authorized");
+  await stream("PRAGMA optimize");
   await expect(stream("COMMIT", "SELECT * FROM sqlite_stat1")).rejects.toThrow("no such table");
+
+  await db.exec("ANALYZE; CREATE INDEX by_name ON person(name)");
+  const state = "SELECT * FROM sqlite_stat1, pragma_schema_version";
+  const before = await db.query(state);
+  await stream("BEGIN", "PRAGMA optimize", "COMMIT");
+  expect(await db.query(state)).toEqual(before);
 });

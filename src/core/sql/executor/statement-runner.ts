@@ -23,9 +23,9 @@ import {
   type TransactionScope,
   withLoadWarning,
 } from "../results/mod.ts";
-import { type ChangeCounters, noCounters, type SqlConnection } from "../sqlite/mod.ts";
+import { type ChangeCounters, noCounters, type SqlConnection, type SqlStatement } from "../sqlite/mod.ts";
 import type { StatementCollector } from "../statistics/mod.ts";
-import { endsAt, readTransactionVerb, scriptEffect } from "../words/mod.ts";
+import { endsAt, readStatement, readTransactionVerb, scriptEffect } from "../words/mod.ts";
 import { noMemoryForEntries, reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
 import { RqliteScript } from "./rqlite-script.ts";
@@ -36,6 +36,7 @@ import { replay, type TransactionRecord } from "./transaction-record.ts";
 
 /** A replay that takes longer counts as a conflict. Its statements were quick, so the data must have changed a lot. */
 const replayMsMax = 2_000;
+const optimizeMask = { dryRun: 0x1, default: 0xfffe } as const;
 const mayNotLoad = plainFailure("not authorized: this token may not load a database");
 
 /** Runs requests on one connection, one at a time, and writes their responses. */
@@ -363,22 +364,35 @@ function mayShare(endpoint: StatementEndpoint, { hrana }: ParsedBody): boolean {
  * On rqlite's routes only the first statement of each string is prepared, and keywords decide about a string that has more.
  */
 function onlyReads(connection: SqlConnection, { statements, hrana }: ParsedBody): boolean {
-  for (const { sql } of statements) {
-    for (let from = 0; from < sql.length; ) {
-      const verb = hrana === undefined ? null : readTransactionVerb(sql, from);
-      if (verb !== null) {
-        from = verb.end;
-        continue;
-      }
-      const prepared = connection.prepare(sql, from);
-      if (!prepared.ok) return false;
-      const { statement, tail } = prepared.value;
-      if (statement === null) break;
-      statement.release();
-      if (isWrite(statement) || (hrana !== undefined && statement.outsideTransaction)) return false;
-      if (hrana === undefined && !endsAt(sql, tail) && scriptEffect(sql) === "write") return false;
-      from = hrana === undefined ? sql.length : tail;
+  for (const { sql } of statements) if (!textOnlyReads(connection, sql, hrana !== undefined)) return false;
+  return true;
+}
+
+function textOnlyReads(connection: SqlConnection, sql: Uint8Array, isHrana: boolean): boolean {
+  for (let from = 0; from < sql.length; ) {
+    const verb = isHrana ? readTransactionVerb(sql, from) : null;
+    if (verb !== null) {
+      from = verb.end;
+      continue;
     }
+    const prepared = connection.prepare(sql, from);
+    if (!prepared.ok) return false;
+    const { statement, tail } = prepared.value;
+    if (statement === null) break;
+    statement.release();
+    if (isWrite(statement) || wouldAnalyze(connection, statement, sql, from)) return false;
+    if (!isHrana) return endsAt(sql, tail) || scriptEffect(sql) !== "write";
+    if (statement.outsideTransaction) return false;
+    from = tail;
   }
   return true;
+}
+
+/** SQLite calls `PRAGMA optimize` a read if it has only one table to check, so a dry run has to tell whether it would write. */
+function wouldAnalyze(connection: SqlConnection, { kind }: SqlStatement, sql: Uint8Array, from: number): boolean {
+  const words = kind === "pragma" ? readStatement(sql, from) : null;
+  if (words?.type !== "pragma" || words.name !== "optimize") return false;
+  const mask = Number(words.argument ?? optimizeMask.default);
+  if ((mask & optimizeMask.dryRun) !== 0) return false;
+  return connection.firstColumn(`PRAGMA optimize=${mask | optimizeMask.dryRun}`).length > 0;
 }

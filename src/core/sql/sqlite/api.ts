@@ -198,7 +198,7 @@ export interface SqlConnection {
   readonly rowIds: RowIds;
   /** Whatever was derived from the schema is valid only while `generation` stays the same. See `ParsedSchema`. */
   readonly schema: { readonly generation: number; relocate(from: Placement, to: Placement): boolean };
-  /** `isForbidden` makes the prepared statement fail if it starts an ANALYZE while it runs, as `PRAGMA optimize` may. */
+  /** `isForbidden` keeps the prepared statement from starting an ANALYZE while it runs, as `PRAGMA optimize` may. */
   readonly analyses: { isForbidden: boolean };
   readonly hasher: Hasher;
   /** Whether extensions in C are loaded, whose functions may use randomness that no tape sees. */

@@ -239,6 +239,7 @@ export class Analyses {
 
   /** Call when an ANALYZE or a PRAGMA has succeeded. Its request has yet to become a log entry, so both changes are committed together. */
   publish(): SqlError | null {
+    if (this.isForbidden) return null;
     for (const name of this.#databases) {
       const error = this.#owner.uninterrupted(() => this.#raiseVersion(quotedName(name)));
       if (error !== null) return error;

@@ -12,6 +12,7 @@ import {
 import type { ParameterizedSql, StatementKind } from "../words/mod.ts";
 import {
   type Decode,
+  mayOnlyRead,
   type SqlError,
   type SqlStatement,
   type StatementTape,
@@ -229,7 +230,7 @@ export class Statement implements SqlStatement {
     }
     const code = this.#stepInSqlite();
     // The error must be fetched before any other SQL runs.
-    const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
+    const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#failure(code);
     if (typeof result === "object" || this.kind === "transaction") this.#owner.mayHaveRolledBack(this);
     if (this.kind === "pragma" && !this.readonly) this.#owner.schema.requireCheck();
     if (this.#watched) {
@@ -239,6 +240,12 @@ export class Statement implements SqlStatement {
     this.#heap.rethrow();
     this.tape?.stepped(this, result);
     return result === "done" && this.info.mayAnalyze ? (this.#owner.analyses.publish() ?? result) : result;
+  }
+
+  /** `PRAGMA optimize` is only a hint, so it just ends at an ANALYZE that its user may not run. */
+  #failure(code: number): SqlError | "done" {
+    const error = this.#owner.failure(code);
+    return this.kind === "pragma" && error.message === mayOnlyRead ? "done" : error;
   }
 
   #stepInSqlite(): number {
