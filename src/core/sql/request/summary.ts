@@ -68,7 +68,12 @@ export const plainWrite: RequestSummary = { ...unread, writes: true };
 
 const pragmasMax = 32;
 /** PRAGMAs that change the database itself. */
-const writingPragmas: ReadonlySet<string> = new Set(["application_id", "incremental_vacuum", "user_version"]);
+const writingPragmas: ReadonlySet<string> = new Set([
+  "application_id",
+  "incremental_vacuum",
+  "optimize",
+  "user_version",
+]);
 
 /** Builds a `RequestSummary` from a request's statements, in order. */
 export class SummaryBuilder {

@@ -242,7 +242,7 @@ export class Statement implements SqlStatement {
     return result === "done" && this.info.mayAnalyze ? (this.#owner.analyses.publish() ?? result) : result;
   }
 
-  /** `PRAGMA optimize` is only a hint, so it just ends at an ANALYZE that its user may not run. */
+  /** `PRAGMA optimize` is only a hint, so it just ends at a forbidden ANALYZE. */
   #failure(code: number): SqlError | "done" {
     const error = this.#owner.failure(code);
     return this.kind === "pragma" && error.message === mayOnlyRead ? "done" : error;

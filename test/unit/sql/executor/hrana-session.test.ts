@@ -191,6 +191,17 @@ test("a Hrana session limited to one commit rejects writes and BEGIN that follow
   expect(text.match(/TRANSACTION_UNSUPPORTED/g)).toHaveLength(2);
 });
 
+test("a Hrana session limited to one commit doesn't spend it on a PRAGMA optimize before the BEGIN", () => {
+  const database = open();
+  database.execute(["INSERT INTO foo(name) VALUES ('a')"]);
+  const client = new Client(database);
+  client.commitsOnce = true;
+  const text = client.send(["PRAGMA optimize", "SELECT * FROM sqlite_stat1", "BEGIN"]);
+  expect(resultsOf(text)).toMatchObject({
+    errors: [null, { message: expect.stringContaining("no such table") }, null],
+  });
+});
+
 test("a session can create and read a temporary table within a transaction, and then commit", () => {
   const client = new Client(open());
   client.send(["BEGIN", "CREATE TEMP TABLE t AS SELECT 5 AS five"]);

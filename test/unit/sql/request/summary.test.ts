@@ -51,6 +51,7 @@ test("the request pre-scan detects that a request which only stores SQL and begi
   expect(summary(stored, execute("PRAGMA foreign_keys=0"), begin)).toMatchObject({ commits: "never", needsLock: true });
   expect(summary({ type: "execute", stmt: { sql_id: 1 } }, begin).commits).toBe("implicitly");
   expect(summary(execute("PRAGMA user_version=2"), begin).commits).toBe("implicitly");
+  expect(summary(execute("PRAGMA optimize"), begin).commits).toBe("implicitly");
   expect(summary(batch("BEGIN", "COMMIT", "BEGIN")).commits).toBe("explicitly");
 });
 
