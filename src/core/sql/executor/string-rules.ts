@@ -37,7 +37,7 @@ export class StringRules {
 
   /** Returns whether a string that returns rows skips the statement at `from`, which is not its last. */
   skips(statement: SqlStatement, sql: Uint8Array, from: number): boolean {
-    if (this.#endpoint === "query" && storesNoData(sql, from)) return true;
+    if (storesNoData(sql, from)) return !this.#runsInFull(sql);
     // A write runs even in a query, so that SQLite rejects it. SQLite calls BEGIN IMMEDIATE a write too, but that stores nothing.
     if (statementEffect(sql, from) === "write" || (isWrite(statement) && statement.kind !== "transaction"))
       return false;

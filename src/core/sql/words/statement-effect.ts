@@ -6,7 +6,7 @@ import { statementKind } from "./statement-kind.ts";
 import { readStatement, statementEnd } from "./statement-words.ts";
 import { WordReader } from "./word-reader.ts";
 
-/** `connection`: begins or ends a transaction or a savepoint, or attaches or detaches a database. */
+/** `connection`: begins or ends a transaction or a savepoint, attaches or detaches a database, or creates a temporary object. */
 export type StatementEffect = "none" | "connection" | "write";
 
 const maintenanceVerbs = ["analyze", "reindex", "vacuum"];
@@ -17,7 +17,8 @@ const headerPragmas = ["application_id", "auto_vacuum", "user_version"];
 /** Returns the effect of the first statement at or after `from`. */
 export function statementEffect(sql: Uint8Array, from: number): StatementEffect {
   const words = readStatement(sql, from);
-  if (words.type === "write" || words.type === "temporary") return "write";
+  if (words.type === "write") return "write";
+  if (words.type === "temporary") return "connection";
   if (words.type === "pragma") {
     const setsHeader = words.argument !== null && headerPragmas.includes(words.name);
     return setsHeader || maintenancePragmas.includes(words.name) ? "write" : "none";
@@ -27,10 +28,11 @@ export function statementEffect(sql: Uint8Array, from: number): StatementEffect 
   return kind === "transaction" || kind === "attach" ? "connection" : "none";
 }
 
-/** Whether the statement at `from` only tunes the planner or creates a temporary object, so that skipping it loses no stored data. */
+/** Whether the statement at `from` only tunes the planner, rebuilds indexes or creates a temporary object, so that skipping it loses no stored data. */
 export function storesNoData(sql: Uint8Array, from: number): boolean {
   const words = readStatement(sql, from);
-  return words.type === "temporary" || (words.type === "pragma" && words.name === "optimize");
+  if (words.type === "pragma") return words.name === "optimize";
+  return words.type === "temporary" || new WordReader(sql, from).takeOneOf(["analyze", "reindex"]) !== null;
 }
 
 /** Returns the strongest effect among all statements of `sql`. */

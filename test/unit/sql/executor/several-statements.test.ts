@@ -51,9 +51,7 @@ describe("a string that returns rows and contains a write", () => {
   test.each([
     ["PRAGMA user_version=7", "PRAGMA user_version", "7"],
     ['PRAGMA main."application_id"(-7)', "PRAGMA application_id", "-7"],
-    ["ANALYZE", "SELECT count(*) FROM sqlite_stat1", "1"],
     ["PRAGMA auto_vacuum=2; VACUUM", "PRAGMA auto_vacuum", "2"],
-    ["REINDEX", newest, "1"],
   ])("%s counts as a write", (sql, check, expected) => {
     const made = openTableT(sqlite, false, [insert(1)]);
     const body = [`SELECT 1; ${sql}; ${newest}`];
@@ -62,12 +60,21 @@ describe("a string that returns rows and contains a write", () => {
     expect(rows(made, check)).toBe(expected);
   });
 
-  test("skips PRAGMA optimize and temporary objects only in a query", () => {
+  test.each(["PRAGMA optimize=0x10002", "ANALYZE", "REINDEX; ANALYZE"])("skips %s only in a query", (sql) => {
     const made = openTableT(sqlite, false, [insert(1)]);
-    const body = [`SELECT 1; PRAGMA optimize=0x10002; ${newest}`];
-    expect(made.query([...body, `CREATE TEMP TABLE u(v); ${newest}`])).toBe(entries(idEntry(1), idEntry(1)));
+    const body = [`SELECT 1; ${sql}; ${newest}`];
+    expect(made.query(body)).toBe(entries(idEntry(1)));
     expect(made.request(body)).toBe(entries(idEntry(1)));
     expect(rows(made, "SELECT count(*) FROM sqlite_stat1")).toBe("1");
+  });
+
+  test("skips the creation of a temporary object unless it also writes", () => {
+    const made = openTableT(sqlite, false, [insert(1)]);
+    const body = [`SELECT 1; CREATE TEMP TABLE u(v); ${newest}`];
+    expect(made.query(body)).toBe(entries(idEntry(1)));
+    expect(made.request(body)).toBe(entries(idEntry(1)));
+    expect(made.request([`SELECT 1; CREATE TEMP TABLE t(v); DELETE FROM t; ${newest}`])).toContain("temporary objects");
+    expect(rows(made)).toBe('"1"');
   });
 
   test("gives each statement its own parameters", () => {
