@@ -2,12 +2,14 @@ import { plainMessage } from "../base/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { beginsWith } from "../sql/words/mod.ts";
-import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./calls/mod.ts";
 import {
   type BatchResponse,
   beginSql,
   type Call,
+  type CallOptions,
+  type CallParameters,
   closedFailure,
+  type Execution,
   encodeExecution,
   encodeScript,
   encodeWithBegin,
@@ -18,10 +20,13 @@ import {
   type HranaResult,
   hasCode,
   type PipelineResponse,
+  type Row,
   resultOf,
   rowsOf,
+  type Sql,
   type StreamRequest,
   splitCall,
+  type Transaction,
   type TransactionAttempt,
   untilAborted,
   withoutBegin,

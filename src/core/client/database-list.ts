@@ -8,18 +8,19 @@ import {
   listedDatabase,
   listQuery,
 } from "../sql/request/mod.ts";
-import type {
-  Database,
-  DatabaseInfo,
-  Databases,
-  MigrateAllOptions,
-  MigratedAll,
-  MigrateOptions,
-  MigrationStep,
+import {
+  type Database,
+  type DatabaseInfo,
+  type Databases,
+  failure,
+  fromCall,
+  hasCode,
+  type MigrateAllOptions,
+  type MigratedAll,
+  type MigrateOptions,
+  type MigrationStep,
 } from "./calls/mod.ts";
-import { failure, fromCall, hasCode } from "./calls/mod.ts";
-import type { MigrationTarget } from "./migrations/mod.ts";
-import { Migration, TenantMigration } from "./migrations/mod.ts";
+import { Migration, type MigrationTarget, TenantMigration } from "./migrations/mod.ts";
 
 const pageLength = 1_000;
 

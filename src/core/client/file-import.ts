@@ -1,6 +1,12 @@
 import { isBytes } from "../base/mod.ts";
-import type { ImportData, ImportOptions, ImportResult } from "./calls/mod.ts";
-import { checkedKey, failure, refusalCode } from "./calls/mod.ts";
+import {
+  checkedKey,
+  failure,
+  type ImportData,
+  type ImportOptions,
+  type ImportResult,
+  refusalCode,
+} from "./calls/mod.ts";
 import { keyParameter } from "./protocol/mod.ts";
 import type { ImportResponse } from "./transport.ts";
 

@@ -1,8 +1,7 @@
 import { isJsonObject, type LeaseId, messageOf, type Outcome, protocolTexts } from "../base/mod.ts";
 import { type Clock, delay, type Timers, unlessAborted, withTimeLimit } from "../ports/mod.ts";
 import { durationWithin, type LeaseRequest, type LeaseTerms, parseLeaseTerms } from "../sql/request/mod.ts";
-import type { Lease, LockOptions } from "./calls/mod.ts";
-import { closedFailure, failure, hasCode, sql } from "./calls/mod.ts";
+import { closedFailure, failure, hasCode, type Lease, type LockOptions, sql } from "./calls/mod.ts";
 import type { Transport } from "./transport.ts";
 
 /** Leaves time to fail over from a node that hangs. */

@@ -1,5 +1,4 @@
-import type { HranaRequest } from "./calls/mod.ts";
-import { checkedKey, closedFailure } from "./calls/mod.ts";
+import { checkedKey, closedFailure, type HranaRequest } from "./calls/mod.ts";
 import type { SendOptions, Transport } from "./transport.ts";
 
 /** Tracks a database's calls in flight on its transport, so that `close` can wait for them. */

@@ -3,14 +3,16 @@
 import { protocolTexts } from "../base/mod.ts";
 import type { SqlValue } from "../sql/extensions/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
-import type { Change, ChangeEvent, Row } from "./calls/mod.ts";
 import {
+  type Change,
+  type ChangeEvent,
   type EncodedStatement,
   failure,
   type HranaColumn,
   type HranaFailure,
   type HranaRequest,
   type HranaValue,
+  type Row,
   rowReader,
   statementFailure,
 } from "./calls/mod.ts";

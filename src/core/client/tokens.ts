@@ -1,6 +1,13 @@
 import { protocolTexts } from "../base/mod.ts";
-import type { DatabaseError, TokenInfo, TokenOptions, Tokens } from "./calls/mod.ts";
-import { failure, fromCall, refusalCode } from "./calls/mod.ts";
+import {
+  type DatabaseError,
+  failure,
+  fromCall,
+  refusalCode,
+  type TokenInfo,
+  type TokenOptions,
+  type Tokens,
+} from "./calls/mod.ts";
 import type { TokenRequest } from "./transport.ts";
 
 const codes: Readonly<Record<number, string>> = {

@@ -1,6 +1,5 @@
 import type { Timers } from "../ports/mod.ts";
-import type { AttemptMode } from "./calls/mod.ts";
-import { failure } from "./calls/mod.ts";
+import { type AttemptMode, failure } from "./calls/mod.ts";
 import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 
 /** The number of transactions that may wait in each queue. */

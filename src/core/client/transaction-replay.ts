@@ -1,8 +1,14 @@
 import { protocolTexts } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb, statementRanges, wordFinder } from "../sql/words/mod.ts";
-import type { PipelineResponse, StreamRequest, TransactionAttempt } from "./calls/mod.ts";
-import { failure, hasCode, statementFailure } from "./calls/mod.ts";
+import {
+  failure,
+  hasCode,
+  type PipelineResponse,
+  type StreamRequest,
+  statementFailure,
+  type TransactionAttempt,
+} from "./calls/mod.ts";
 import type { Link } from "./link.ts";
 
 /** The characters of statements and results that a transaction keeps for a replay. */

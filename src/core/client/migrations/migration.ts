@@ -1,6 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
-import type { MigrateAllOptions, Migrated, MigrationStep } from "../calls/mod.ts";
-import { anyCopy, failure, hasCode } from "../calls/mod.ts";
+import { anyCopy, failure, hasCode, type MigrateAllOptions, type Migrated, type MigrationStep } from "../calls/mod.ts";
 import type { Surrounding } from "./orphans.ts";
 import {
   type KnownStep,

@@ -1,5 +1,4 @@
-import type { DatabaseError, Databases, MigratedAll } from "../calls/mod.ts";
-import { failure, hasCode } from "../calls/mod.ts";
+import { type DatabaseError, type Databases, failure, hasCode, type MigratedAll } from "../calls/mod.ts";
 import type { Migration } from "./migration.ts";
 import { planMigration } from "./plan.ts";
 import { readState } from "./record.ts";

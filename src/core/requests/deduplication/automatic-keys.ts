@@ -11,7 +11,6 @@ import {
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
 import { ownerOf, recordIdOf, scopeOf, subjectOfKey } from "../../storage/log/mod.ts";
-import type { NodeWork } from "../local/mod.ts";
 import {
   canceled,
   type EndWork,
@@ -19,6 +18,7 @@ import {
   type KeyGate,
   type LocalReply,
   leadsIn,
+  type NodeWork,
   onlyReading,
   type StartWork,
 } from "../local/mod.ts";

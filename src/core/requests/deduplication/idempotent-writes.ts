@@ -12,10 +12,12 @@ import {
   refusal,
   withRaftIndex,
 } from "../../sql/results/mod.ts";
-import type { Fate, LocalReply, NodeWork } from "../local/mod.ts";
 import {
   canceled,
+  type Fate,
+  type LocalReply,
   leadsIn,
+  type NodeWork,
   notKept,
   type RecentWrite,
   StatementTask,

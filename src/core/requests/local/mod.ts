@@ -27,8 +27,7 @@ export {
   type UnknownOutcome,
   unsoundReply,
 } from "./refusal-reply.ts";
-export type { RequestContext } from "./request-context.ts";
-export { leadsIn, type WorkOrigin } from "./request-context.ts";
+export { leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
 export type { NodeWork, StatementWork } from "./request-routing.ts";
 export {
   forSession,

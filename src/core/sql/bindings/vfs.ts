@@ -2,8 +2,7 @@ import { assert, present } from "../../base/mod.ts";
 import type { Clock, Entropy } from "../../ports/mod.ts";
 import { commitPhaseTwo, OpenFlag, ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
-import type { VfsFile } from "./page-file.ts";
-import { ReaderFile } from "./page-file.ts";
+import { ReaderFile, type VfsFile } from "./page-file.ts";
 import { playBack, ScratchBudget, ScratchFile, type ScratchLimits } from "./scratch-file.ts";
 
 export interface VfsPorts extends ScratchLimits {
