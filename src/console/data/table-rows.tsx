@@ -5,7 +5,7 @@ import type { Row } from "../../core/tabular/writing/mod.ts";
 import type { Cursor } from "../grid/cursor.ts";
 import type { Sorting } from "../grid/head.tsx";
 import { editOf } from "./edits.ts";
-import { RowPanel } from "./row-panel.tsx";
+import { RowPanel } from "./later-panels.tsx";
 import type { RowWindow } from "./row-window.ts";
 import { TableGrid } from "./table-grid.tsx";
 

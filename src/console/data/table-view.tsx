@@ -11,9 +11,9 @@ import { address, go, type Parameters, queryLink, tableLink } from "../state/add
 import { counts } from "../state/counts.ts";
 import { complain } from "../state/notice.ts";
 import { addRow, afterSave, deleteRow } from "./edits.ts";
+import { Structure } from "./later-panels.tsx";
 import { useWindow } from "./open-window.ts";
 import type { RowWindow } from "./row-window.ts";
-import { Structure } from "./structure.tsx";
 import { isEditable } from "./table-grid.tsx";
 import { TableRows } from "./table-rows.tsx";
 

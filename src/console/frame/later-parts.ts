@@ -5,6 +5,8 @@ export { StallBanner } from "../activity/stall-banner.tsx";
 export { ChangesView } from "../changes/changes-view.tsx";
 export { ClusterView } from "../cluster/cluster-view.tsx";
 export { TokensView } from "../cluster/tokens-view.tsx";
+export { RowPanel } from "../data/row-panel.tsx";
+export { Structure } from "../data/structure.tsx";
 export { exportQuery } from "../files/export.ts";
 export { ImportDialog } from "../files/import-dialog.tsx";
 export { QueryView } from "../query/query-view.tsx";
