@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
 import { roomyHeap } from "./test/support/roomy-heap.ts";
+import { isFullTier } from "./test/support/tier.ts";
 
 /** Nodes that a test starts without credentials for a store must not search them outside of this machine. */
 const env = {
@@ -59,6 +60,8 @@ const slow = {
 /** These tests often wait for their processes, so more files than cores run at a time. */
 const sideBySide = { maxWorkers: 4, sequence: { groupOrder: 1 } };
 const long = "test/e2e/**/*.long.test.ts";
+/** `smoke` runs this file from the source, and only the full tier repeats it on the builds. */
+const onlyFromSource = isFullTier ? [] : ["test/e2e/smoke/same-answers.test.ts"];
 
 // `quick` and `heavy` run in this process. The other projects start real processes: `smoke` from the source, so that it needs
 // no build, and the others from the builds. `alone` runs one file at a time.
@@ -77,7 +80,15 @@ export default defineConfig({
         test: { ...inProcess, name: "quick", include: [`${inProcessDirs}/**/*.test.ts`], exclude: ["**/*.ci.test.ts"] },
       },
       { test: { ...inProcess, name: "heavy", include: [`${inProcessDirs}/**/*.ci.test.ts`] } },
-      { test: { ...slow, name: "slow", include: ["test/e2e/**/*.test.ts"], exclude: [long], ...sideBySide } },
+      {
+        test: {
+          ...slow,
+          name: "slow",
+          include: ["test/e2e/**/*.test.ts"],
+          exclude: [long, ...onlyFromSource],
+          ...sideBySide,
+        },
+      },
       { test: { ...slow, name: "long", include: [long], exclude: alone, ...sideBySide } },
       {
         test: {

@@ -6,6 +6,7 @@ import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } fr
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { open } from "../../support/packaged-library.ts";
 import { anyRuntime } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const newKey = () => [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000] as const;
@@ -275,19 +276,22 @@ describe("duplicate delivery of a client's write", () => {
     await holder.close();
   });
 
-  test("a write with an unknown outcome isn't reapplied if its error's key is resent as a plain Idempotency-Key header", async () => {
-    const node = (await startCluster([anyRuntime])).node(1);
-    const { db, proxy } = await interrupted(node);
-    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-    Object.assign(proxy, { isLost: true, between: async () => undefined });
-    const { key } = await db.query(bump).catch((reason) => reason);
-    const headers = { "content-type": "application/json", "idempotency-key": key };
-    expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
-      422,
-    );
-    expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
-    expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
-  });
+  variant(
+    "a write with an unknown outcome isn't reapplied if its error's key is resent as a plain Idempotency-Key header",
+    async () => {
+      const node = (await startCluster([anyRuntime])).node(1);
+      const { db, proxy } = await interrupted(node);
+      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+      Object.assign(proxy, { isLost: true, between: async () => undefined });
+      const { key } = await db.query(bump).catch((reason) => reason);
+      const headers = { "content-type": "application/json", "idempotency-key": key };
+      expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
+        422,
+      );
+      expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
+      expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
+    },
+  );
 
   test("a retry with the failed call's idempotency key gets the write's response if a load came just before the write", async () => {
     const node = (await startCluster([anyRuntime])).node(1);

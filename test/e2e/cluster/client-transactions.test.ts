@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Database, RemoteOptions, Transaction } from "../../../src/core/client/mod.ts";
 import { open } from "../../../src/runtime/web/client.ts";
 import { idleCluster, sharedCluster, startCluster, threeNodes } from "../../support/cluster-fixture.ts";
@@ -14,7 +14,7 @@ import { packageDir } from "../../support/installed-package.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { variant } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 const shared = sharedCluster(["bun"]);
 const schema = "DROP TABLE IF EXISTS foo; CREATE TABLE foo(n); INSERT INTO foo VALUES(0)";
@@ -157,17 +157,15 @@ test("a client that is given a custom fetch function uses HTTP instead of openin
   await expectHttp(await proxyTo(shared.cluster.node(1)), { fetch });
 });
 
-describe("a node of 0.1.0", () => {
-  const oldRelease = releaseCheckout("0.1.0");
+const oldRelease = releaseCheckout("0.1.0");
 
-  variant("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
-    const node = (await idleCluster(["node"])).node(1);
-    node.checkout = await oldRelease(context);
-    await node.start();
-    const db = await expectHttp(await proxyTo(node));
-    await Promise.all(Array.from({ length: 10 }, () => db.transaction(increment, "parallel")));
-    expect(await stored(db)).toBe(30);
-  });
+variant("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
+  const node = (await idleCluster(["node"])).node(1);
+  node.checkout = await oldRelease(context);
+  await node.start();
+  const db = await expectHttp(await proxyTo(node));
+  await Promise.all(Array.from({ length: 10 }, () => db.transaction(increment, "parallel")));
+  expect(await stored(db)).toBe(30);
 });
 
 test.for(["node", "deno"] as const)(
@@ -192,7 +190,7 @@ test.for(["node", "deno"] as const)(
   },
 );
 
-test.for(["kill", "stop", "pause"] as const)(
+test.for(firstInCi(["kill", "stop", "pause"] as const))(
   "a client transaction continues on another node after a %s of the node that holds its WebSocket",
   async (end) => {
     const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-tx-idle-max", "60s"]);

@@ -120,7 +120,7 @@ variant("a leader that is paused and resumed executes no forwarded write twice",
   }
 });
 
-test("large writes that are truncated from a deposed leader's log are retried on the new leader", async () => {
+variant("large writes that are truncated from a deposed leader's log are retried on the new leader", async () => {
   const cluster = await startCluster(threeNodes, raftTimeouts("2s"));
   const leader = await cluster.leader();
   const followers = await cluster.followers();

@@ -279,7 +279,7 @@ describe("rejected joins", () => {
     expect(code).toBe(1);
   });
 
-  test("a member of another cluster can't join", async () => {
+  variant("a member of another cluster can't join", async () => {
     const { cluster } = shared;
     const others = await startCluster(["node", "bun"]);
     const second = others.node(2);
@@ -344,7 +344,7 @@ describe("rejected joins", () => {
     expect(code).toBe(1);
   });
 
-  test("a join from an unreachable address fails without interrupting writes on a single-node cluster", async () => {
+  variant("a join from an unreachable address fails without interrupting writes on a single-node cluster", async () => {
     // A leader waits for a new node for a number of ticks. These flags make that short.
     const times = ["-raft-heartbeat-timeout", "300ms", "-raft-election-timeout", "300ms"];
     const cluster = await startCluster(["bun"], [...times, "-raft-leader-lease-timeout", "50ms"]);

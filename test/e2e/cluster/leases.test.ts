@@ -9,7 +9,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { variant } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 import { application } from "../clients/application.ts";
 
 const page = ["coordination.md", "reference/coordination.md"]
@@ -104,10 +104,12 @@ test("loading a backup neither revives nor ends a lease, even if the leader dies
   }
 });
 
-test.each([
-  ["-auto-restore", 404],
-  ["-restore-from", 200],
-])(
+test.each(
+  firstInCi([
+    ["-auto-restore", 404],
+    ["-restore-from", 200],
+  ]),
+)(
   "after a restore with %s, renewing a distributed lock from the backup returns %i, and the lock expires after its TTL",
   async (flag, status) => {
     const dir = workspace();

@@ -169,7 +169,7 @@ describe("a COMMIT behind a long statement", () => {
     },
   );
 
-  test("a forwarded COMMIT that times out behind a long statement is rolled back, and returns 503", async () => {
+  variant("a forwarded COMMIT that times out behind a long statement is rolled back, and returns 503", async () => {
     const cluster = await startCluster(threeNodes, longRaftTimeouts);
     const follower = await cluster.follower();
     await eventually(() => write(follower, table));

@@ -78,17 +78,20 @@ variant(
   },
 );
 
-test("a replica that the leader can't reach names the cure, and gets its data with -raft-outbound-only", async () => {
-  const cluster = await startCluster(["bun"]);
-  const hub = cluster.node(1);
-  const device = await cluster.add("bun", ["-raft-adv-addr", `localhost:${await freePort()}`]);
-  const server = await device.launch(["-raft-non-voter", "-join", hub.raftAddress]);
-  await eventually(() => expect(server.output).toMatch(/warning: .* gets no data.* -raft-outbound-only/));
-  expect(server.output.match(/successfully joined/g)).toHaveLength(1);
-  await device.stop();
-  await device.start(outboundTo(hub));
-  expect((await asAdmin(hub, "/nodes?nonvoters")).n2).toMatchObject({ reachable: true });
-});
+variant(
+  "a replica that the leader can't reach names the cure, and gets its data with -raft-outbound-only",
+  async () => {
+    const cluster = await startCluster(["bun"]);
+    const hub = cluster.node(1);
+    const device = await cluster.add("bun", ["-raft-adv-addr", `localhost:${await freePort()}`]);
+    const server = await device.launch(["-raft-non-voter", "-join", hub.raftAddress]);
+    await eventually(() => expect(server.output).toMatch(/warning: .* gets no data.* -raft-outbound-only/));
+    expect(server.output.match(/successfully joined/g)).toHaveLength(1);
+    await device.stop();
+    await device.start(outboundTo(hub));
+    expect((await asAdmin(hub, "/nodes?nonvoters")).n2).toMatchObject({ reachable: true });
+  },
+);
 
 test("a voter is refused the flag -raft-outbound-only", async () => {
   const cluster = await startCluster(["bun", "bun"], longRaftTimeouts);

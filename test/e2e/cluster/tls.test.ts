@@ -105,7 +105,7 @@ describe("TLS between nodes", () => {
     },
   );
 
-  test("a peer certificate that lacks the host name is rejected unless -node-no-verify is set", async () => {
+  variant("a peer certificate that lacks the host name is rejected unless -node-no-verify is set", async () => {
     const cluster = await startCluster(["bun"], [...shows("unnamed"), ...trusts()]);
     const first = cluster.node(1);
     await write(first, table);

@@ -20,9 +20,9 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
     const ownRoles: readonly Role[] = isFullTier ? roles : [database === null ? "leader" : "follower"];
     fileLoads(sweep, ownRoles);
     for (const role of ownRoles) downloads(sweep, role);
-    backups(sweep);
     // These move the whole file, whichever database has the table, so CI runs them only once.
     if (database === null || isFullTier) {
+      backups(sweep);
       clusterRestores(sweep);
       snapshotTransfer(sweep);
     }

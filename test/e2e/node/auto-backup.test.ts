@@ -170,17 +170,20 @@ describe("scheduled backups on an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
   });
 
-  test("an idle leader logs that a restored test cluster has overwritten its backup, and reclaims it after the next write", async () => {
-    const { file, dir } = dirPlan({ interval: "1s" });
-    const production = await idle(file);
-    const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
-    await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
-    await eventually(() => expect(production.output).toContain("has replaced this cluster's backup"));
-    await post(production.url, "/db/execute", ["CREATE TABLE later (a)"]);
-    await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
-    expect(drill.output).toContain("is still uploading there");
-    expect(textIn(dir)).not.toContain("drill");
-  });
+  variant(
+    "an idle leader logs that a restored test cluster has overwritten its backup, and reclaims it after the next write",
+    async () => {
+      const { file, dir } = dirPlan({ interval: "1s" });
+      const production = await idle(file);
+      const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
+      await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
+      await eventually(() => expect(production.output).toContain("has replaced this cluster's backup"));
+      await post(production.url, "/db/execute", ["CREATE TABLE later (a)"]);
+      await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
+      expect(drill.output).toContain("is still uploading there");
+      expect(textIn(dir)).not.toContain("drill");
+    },
+  );
 
   variant(
     "an idle leader never overwrites a scheduled backup that a successor cluster has uploaded to the same location",

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 import { WrongClock } from "../../support/wrong-clock.ts";
 import { restore } from "./restore-command.ts";
 
@@ -95,31 +95,34 @@ test.each([
   },
 );
 
-test("a restore by time warns of a steady skew of seconds, which the metrics show, and a crash doesn't redate a write", async () => {
-  const node = new NodeWithClock();
-  const [replica, output] = [`file://${node.tempDir}/replica`, join(node.tempDir, "out.db")];
-  const shipped = () =>
-    eventually(async () => expect(await node.status("replication")).toHaveProperty("last_txid", node.rows));
-  await node.restart(["-replicate", replica], -20_000);
-  await node.insert();
-  await shipped();
-  expect(await (await fetch(`${node.server.url}/metrics`)).text()).toMatch(
-    /^quolite_shipping_clock_doubt_seconds (19|20)/m,
-  );
-  await node.restart(["-replicate", replica, "-replicate-interval", "1h"], -20_000);
-  await shipped();
-  await node.insert();
-  await node.server.end("SIGKILL");
-  const time = new Date(Date.now() - 19_000).toISOString();
-  await sleep(4_000);
-  await node.restart(["-replicate", replica], -20_000);
-  await shipped();
-  const warning = expect.stringMatching(
-    /warning: the clocks disagreed, so the state may be that of up to 2[01]s before or after/,
-  );
-  expect(restore("bun", "-timestamp", time, "-o", output, replica)).toMatchObject({ status: 0, stderr: warning });
-  expect(rowsIn(output)).toBe(2);
-});
+variant(
+  "a restore by time warns of a steady skew of seconds, which the metrics show, and a crash doesn't redate a write",
+  async () => {
+    const node = new NodeWithClock();
+    const [replica, output] = [`file://${node.tempDir}/replica`, join(node.tempDir, "out.db")];
+    const shipped = () =>
+      eventually(async () => expect(await node.status("replication")).toHaveProperty("last_txid", node.rows));
+    await node.restart(["-replicate", replica], -20_000);
+    await node.insert();
+    await shipped();
+    expect(await (await fetch(`${node.server.url}/metrics`)).text()).toMatch(
+      /^quolite_shipping_clock_doubt_seconds (19|20)/m,
+    );
+    await node.restart(["-replicate", replica, "-replicate-interval", "1h"], -20_000);
+    await shipped();
+    await node.insert();
+    await node.server.end("SIGKILL");
+    const time = new Date(Date.now() - 19_000).toISOString();
+    await sleep(4_000);
+    await node.restart(["-replicate", replica], -20_000);
+    await shipped();
+    const warning = expect.stringMatching(
+      /warning: the clocks disagreed, so the state may be that of up to 2[01]s before or after/,
+    );
+    expect(restore("bun", "-timestamp", time, "-o", output, replica)).toMatchObject({ status: 0, stderr: warning });
+    expect(rowsIn(output)).toBe(2);
+  },
+);
 
 test.each(firstInCi([dayMs, -dayMs]))(
   "backup retention and restores follow upload order after a node starts with its clock off by %i ms",

@@ -5,6 +5,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
 import { anyRuntime } from "../../support/tier.ts";
+import { firstInCi } from "../../support/variants.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
 
 const state = `concat_ws(' ', changes(), total_changes(), last_insert_rowid(), 'a' LIKE 'A',
@@ -129,10 +130,12 @@ const dropAll = [
   ...["seen", "three", "item", "parent", "checked", "seats", "booking", "copy"].map((table) => `DROP TABLE ${table}`),
 ];
 
-test.for([
-  ["the default database", ""],
-  ["a named database", "/dev/acme"],
-])("a libSQL stream in %s has the state of a plain SQLite connection", async ([, path]) => {
+test.for(
+  firstInCi([
+    ["the default database", ""],
+    ["a named database", "/dev/acme"],
+  ]),
+)("a libSQL stream in %s has the state of a plain SQLite connection", async ([, path]) => {
   const { url } = await startNode("node");
   await fetch(`${url}/databases/acme`, { method: "POST" });
   for (const [name, middle] of Object.entries(scripts)) {

@@ -71,22 +71,25 @@ test("in an overlapping deployment, the new node ships its writes to the replica
   expect(has("second-row")).toBe(true);
 });
 
-test("in an overlapping deployment, a new node without writes restores the old node's last ones before it continues", async () => {
-  const { owner, has, flags } = await startOwner();
-  await fetch(`${owner.url}/db/leases`, { method: "POST", body: '{"ttl":"2s","name":"nightly-job"}' });
-  await eventually(() => expect(has("nightly-job")).toBe(true));
-  const next = await startNode("bun", undefined, flags);
-  // The end of the restored lease changes the new node's database, but is no client's write.
-  const leases = () => post(next.url, "/db/query", ["SELECT count(*) FROM quolite_leases"]);
-  await eventually(async () => expect(await leases()).toContain("[[0]]"));
-  await insert(owner, "late-row");
-  expect(await owner.end("SIGTERM")).toBe(0);
-  await eventually(async () => expect(await post(next.url, "/db/query", ["SELECT a FROM t"])).toContain("late-row"));
-  await insert(next, "second-row");
-  await shipped(next);
-  expect([has("late-row"), has("second-row")]).toEqual([true, true]);
-  expect(next.output).not.toContain("without the last changes");
-});
+variant(
+  "in an overlapping deployment, a new node without writes restores the old node's last ones before it continues",
+  async () => {
+    const { owner, has, flags } = await startOwner();
+    await fetch(`${owner.url}/db/leases`, { method: "POST", body: '{"ttl":"2s","name":"nightly-job"}' });
+    await eventually(() => expect(has("nightly-job")).toBe(true));
+    const next = await startNode("bun", undefined, flags);
+    // The end of the restored lease changes the new node's database, but is no client's write.
+    const leases = () => post(next.url, "/db/query", ["SELECT count(*) FROM quolite_leases"]);
+    await eventually(async () => expect(await leases()).toContain("[[0]]"));
+    await insert(owner, "late-row");
+    expect(await owner.end("SIGTERM")).toBe(0);
+    await eventually(async () => expect(await post(next.url, "/db/query", ["SELECT a FROM t"])).toContain("late-row"));
+    await insert(next, "second-row");
+    await shipped(next);
+    expect([has("late-row"), has("second-row")]).toEqual([true, true]);
+    expect(next.output).not.toContain("without the last changes");
+  },
+);
 
 variant("a new node lets an open transaction end before it restores the old node's last writes", async () => {
   const { owner, flags } = await startOwner();

@@ -1,5 +1,5 @@
 import { test } from "vitest";
-import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
+import { isFullTier, runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
 import { Child, runtimes } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";
 
@@ -8,7 +8,10 @@ const watched = ["env", "WATCH_REPORT_DEPENDENCIES=1"];
 
 // The bodies are `library-cases.ts`, `live-cases.ts` and `remote-cases.ts`; they run inside each runtime.
 test.concurrent.for([
-  ...runtimes.map((runtime) => ({ runtime, place: "embedded", count: 29 })),
+  // In CI, the integration tests already embed the library on Node.
+  ...runtimes
+    .filter((runtime) => isFullTier || runtime !== "node")
+    .map((runtime) => ({ runtime, place: "embedded", count: 29 })),
   ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 26 })),
 ])(
   "the library's API tests pass on $runtime with the $place database, and the process then exits by itself",

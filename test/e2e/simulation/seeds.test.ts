@@ -9,6 +9,7 @@ import { sometimes } from "../../simulation/sometimes.ts";
 import { compareSeeds } from "../../simulation/sql/seeds.ts";
 import type { Overrides } from "../../simulation/swarm.ts";
 import { isFullTier } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 
 /** Number of seeds that run without overrides. */
 const freeSeeds = isFullTier ? 24 : 4;
@@ -173,6 +174,6 @@ test("generated SQL gets the answers of plain SQLite, and reaches the rare paths
   expect([...rare, ...events].filter((name) => !reached.has(name))).toEqual([]);
 });
 
-test("the comparison with plain SQLite is deterministic for a given seed", { timeout: 300_000 }, async () => {
+variant("the comparison with plain SQLite is deterministic for a given seed", { timeout: 300_000 }, async () => {
   expect((await compareSeeds({ first: 22, count: 1, checksDeterminism: true })).failures).toEqual([]);
 });

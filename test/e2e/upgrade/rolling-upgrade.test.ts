@@ -26,7 +26,7 @@ test("a cluster of the last release is upgraded node by node under load", { time
   upgradeUnderLoad(await checkoutFor(context)),
 );
 
-test("/db/load is forwarded in both directions between nodes of an old and the current release", async (context) => {
+variant("/db/load is forwarded in both directions between nodes of an old and the current release", async (context) => {
   const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await firstCheckoutFor(context);
@@ -43,7 +43,7 @@ test("/db/load is forwarded in both directions between nodes of an old and the c
   expect((await load(oldNode, packed.subarray(0, 1500))).text).not.toContain('"results":[]');
 });
 
-test("/activity and /statements report a member of an old release as unsupported", async (context) => {
+variant("/activity and /statements report a member of an old release as unsupported", async (context) => {
   const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const oldNode = cluster.node(1);
   const node = cluster.node(2);

@@ -6,6 +6,7 @@ import { FileError } from "../../../src/core/ports/mod.ts";
 import { encodeSlot, SlotKind } from "../../../src/core/storage/log/mod.ts";
 import { administer, allRows, EmbeddedFleet, freeAddress, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { ports } from "../../support/this-runtime.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const ballastBytes = 1_000_000;
@@ -32,7 +33,7 @@ async function setUp(role: (typeof roles)[number] | "voter") {
   return { fleet, hub, hubOptions, start, path, spoil };
 }
 
-test.for(roles)("the %s that finds damage at the start opens with a whole copy", async (role) => {
+test.for(firstInCi(roles))("the %s that finds damage at the start opens with a whole copy", async (role) => {
   const { fleet, hub, start, path, spoil } = await setUp(role);
   const faults = {
     log: () => rmSync(path("log"), { recursive: true }),

@@ -17,6 +17,7 @@ import {
 } from "../../support/embedded-fleet.ts";
 import { linkOf } from "../../support/slow-link.ts";
 import { openWith } from "../../support/this-runtime.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const ballastBytes = 1_000_000;
@@ -37,32 +38,35 @@ const restores: Record<string, (fleet: EmbeddedFleet, backup: Blob) => Promise<D
   "a disk image, whose next term was used before": (fleet) => fleet.hub("image"),
 };
 
-test.for(Object.entries(restores))("a guest switches once to a hub restored with %s", async ([, restore]) => {
-  const { fleet, hub: first } = await EmbeddedFleet.start();
-  await first.execute(addBallast);
-  const backup = await administer(first, "/db/backup");
-  await first.close();
-  const shipping = await fleet.hub("hub", { replicate: pathToFileURL(fleet.path("replica")).href });
-  const guest = await fleet.guest("till");
-  await shipping.close();
-  fleet.copy("hub", "image");
-  const doomed = await fleet.hub("hub");
-  await doomed.execute("INSERT INTO t VALUES('lost')");
-  await shows(guest, "old lost");
-  await doomed.close();
-  fleet.link.bytes = 0;
-  const hub = await restore(fleet, backup);
-  await hub.execute("INSERT INTO t VALUES('new')");
-  // Unlike `shows`, this tolerates no failed read.
-  while ((await rowsOf(guest)) !== "old new") await new Promise((resolve) => setTimeout(resolve, 10));
-  await guest.execute("INSERT INTO t VALUES('own')");
-  expect(await rowsOf(guest)).toBe("old new own");
-  expect(fleet.link.bytes).toBeLessThan(ballastBytes / 10);
-  expect(restartsIn(fleet)).toBe(1);
-  const kept = new DatabaseSync(fleet.path("till/replaced.sqlite"));
-  expect(kept.prepare(allRows).get()?.xs).toBe("old lost");
-  kept.close();
-});
+test.for(firstInCi(Object.entries(restores)))(
+  "a guest switches once to a hub restored with %s",
+  async ([, restore]) => {
+    const { fleet, hub: first } = await EmbeddedFleet.start();
+    await first.execute(addBallast);
+    const backup = await administer(first, "/db/backup");
+    await first.close();
+    const shipping = await fleet.hub("hub", { replicate: pathToFileURL(fleet.path("replica")).href });
+    const guest = await fleet.guest("till");
+    await shipping.close();
+    fleet.copy("hub", "image");
+    const doomed = await fleet.hub("hub");
+    await doomed.execute("INSERT INTO t VALUES('lost')");
+    await shows(guest, "old lost");
+    await doomed.close();
+    fleet.link.bytes = 0;
+    const hub = await restore(fleet, backup);
+    await hub.execute("INSERT INTO t VALUES('new')");
+    // Unlike `shows`, this tolerates no failed read.
+    while ((await rowsOf(guest)) !== "old new") await new Promise((resolve) => setTimeout(resolve, 10));
+    await guest.execute("INSERT INTO t VALUES('own')");
+    expect(await rowsOf(guest)).toBe("old new own");
+    expect(fleet.link.bytes).toBeLessThan(ballastBytes / 10);
+    expect(restartsIn(fleet)).toBe(1);
+    const kept = new DatabaseSync(fleet.path("till/replaced.sqlite"));
+    expect(kept.prepare(allRows).get()?.xs).toBe("old lost");
+    kept.close();
+  },
+);
 
 test("a wiped hub leaves the copy alone until a new token arrives, and the restart waits for a lingering thread", async () => {
   const { fleet, hub } = await EmbeddedFleet.start();
