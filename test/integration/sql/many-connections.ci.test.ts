@@ -63,6 +63,18 @@ describe.each([null, "acme"])("in the database %s", (name) => {
     expect(await db.query("SELECT * FROM person")).toEqual([ada]);
   });
 
+  test("a conflict also undoes a schema change that a failed one and a write to a temporary table have followed", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await db.exec(people);
+    await stream(temporary, "BEGIN CONCURRENT", "ALTER TABLE person DROP COLUMN fax");
+    await expect(stream("ALTER TABLE person DROP COLUMN email")).rejects.toThrow("error in index");
+    await db.exec("CREATE TABLE other(id)");
+    await expect(stream("INSERT INTO staging VALUES(1)", "COMMIT")).rejects.toThrow("database is locked");
+    await stream(insertAda);
+    expect(await db.query("SELECT * FROM person")).toEqual([ada]);
+  });
+
   test("a transaction that conflicts also undoes its changes of temporary tables, so that its retry loses no rows", async () => {
     const { db, newStream } = await start(name);
     const stream = newStream();

@@ -265,6 +265,8 @@ export class HranaScript implements ResultSink {
     const conflict = verb.type === "commit" && scope.needsLockToCommit() ? yield "lock" : null;
     if (conflict !== null) {
       scope.rollback();
+      // The session already sees its rival's commit, which may have taken the version number of the undone schema.
+      scope.connection.forgetSchema();
       return conflict;
     }
     const mode = verb.type === "begin" ? verb.mode : "deferred";
