@@ -28,11 +28,11 @@ export function statementEffect(sql: Uint8Array, from: number): StatementEffect 
   return kind === "transaction" || kind === "attach" ? "connection" : "none";
 }
 
-/** Whether the statement at `from` only tunes the planner, rebuilds indexes or creates a temporary object, so that skipping it loses no stored data. */
+/** Whether the statement at `from` only tunes the planner, rebuilds indexes or the file, or creates a temporary object, so that skipping it loses no stored data. */
 export function storesNoData(sql: Uint8Array, from: number): boolean {
   const words = readStatement(sql, from);
   if (words.type === "pragma") return words.name === "optimize";
-  return words.type === "temporary" || new WordReader(sql, from).takeOneOf(["analyze", "reindex"]) !== null;
+  return words.type === "temporary" || new WordReader(sql, from).takeOneOf(maintenanceVerbs) !== null;
 }
 
 /** Returns the strongest effect among all statements of `sql`. */

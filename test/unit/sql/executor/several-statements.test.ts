@@ -51,7 +51,6 @@ describe("a string that returns rows and contains a write", () => {
   test.each([
     ["PRAGMA user_version=7", "PRAGMA user_version", "7"],
     ['PRAGMA main."application_id"(-7)', "PRAGMA application_id", "-7"],
-    ["PRAGMA auto_vacuum=2; VACUUM", "PRAGMA auto_vacuum", "2"],
   ])("%s counts as a write", (sql, check, expected) => {
     const made = openTableT(sqlite, false, [insert(1)]);
     const body = [`SELECT 1; ${sql}; ${newest}`];
@@ -60,12 +59,24 @@ describe("a string that returns rows and contains a write", () => {
     expect(rows(made, check)).toBe(expected);
   });
 
-  test.each(["PRAGMA optimize=0x10002", "ANALYZE", "REINDEX; ANALYZE"])("skips %s only in a query", (sql) => {
+  test.each(["PRAGMA optimize=0x10002", "ANALYZE", "REINDEX; ANALYZE", "ANALYZE; VACUUM"])(
+    "skips %s only in a query",
+    (sql) => {
+      const made = openTableT(sqlite, false, [insert(1)]);
+      const body = [`SELECT 1; ${sql}; ${newest}`];
+      expect(made.query(body)).toBe(entries(idEntry(1)));
+      expect(made.request(body)).toBe(entries(idEntry(1)));
+      expect(rows(made, "SELECT count(*) FROM sqlite_stat1")).toBe("1");
+    },
+  );
+
+  test("changes auto_vacuum, except in a query, which skips the VACUUM as earlier releases did", () => {
     const made = openTableT(sqlite, false, [insert(1)]);
-    const body = [`SELECT 1; ${sql}; ${newest}`];
+    const body = [`SELECT 1; PRAGMA auto_vacuum=2; VACUUM; ${newest}`];
     expect(made.query(body)).toBe(entries(idEntry(1)));
+    expect(rows(made, "PRAGMA auto_vacuum")).toBe("0");
     expect(made.request(body)).toBe(entries(idEntry(1)));
-    expect(rows(made, "SELECT count(*) FROM sqlite_stat1")).toBe("1");
+    expect(rows(made, "PRAGMA auto_vacuum")).toBe("2");
   });
 
   test("skips the creation of a temporary object unless it also writes", () => {
