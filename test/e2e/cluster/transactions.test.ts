@@ -157,6 +157,10 @@ test("a libSQL script that fails inside its transaction leaves that transaction 
   expect(await client.send(script("INSERT INTO t VALUES(100); BEGIN; DELETE FROM t"))).toEqual([]);
   await client.send(execute("ROLLBACK"), { type: "store_sql", sql_id: 1, sql: "BEGIN" });
   expect(await numberOf(leader, "SELECT sum(x) FROM t")).toBe(111);
+  // No keyword shows that the last statement commits.
+  const afterRollback = ["BEGIN", "INSERT OR ROLLBACK INTO t(rowid) VALUES(1)", "INSERT INTO t VALUES(1000)"];
+  expect(await client.send(...afterRollback.map((sql) => execute(sql)))).toEqual([expect.stringContaining("UNIQUE")]);
+  expect(await numberOf(leader, "SELECT sum(x) FROM t")).toBe(1111);
   // The follower's own reader finds that this one stays open.
   await client.send({ type: "execute", stmt: { sql_id: 1 } });
   expect(client.baton).toMatch(/^1\./);

@@ -1,6 +1,13 @@
 import type { Outcome, TableRules } from "../../base/mod.ts";
 import { hasTemporaryObjects, withSettings } from "../request/mod.ts";
-import { type Failure, isConstraint, isInterrupt, isSqlError, type StatementError } from "../results/mod.ts";
+import {
+  type Failure,
+  isConstraint,
+  isInterrupt,
+  isSqlError,
+  leftOpenError,
+  type StatementError,
+} from "../results/mod.ts";
 import { type PreparedText, type SqlConnection, type SqlError, type SqlStatement, tempIndex } from "../sqlite/mod.ts";
 import {
   isOptimistic,
@@ -241,10 +248,17 @@ export class SessionScope extends Scope {
     if (pause === "snapshot") this.#isOfTransaction = !isMet;
   }
 
-  /** Also rejects a statement that would autocommit in a request that may be retried. */
+  /**
+   * Nothing may autocommit in a request that can be retried, as a write after a failed `INSERT OR ROLLBACK` would. If the request has had
+   * no effect yet, its node sends it again, as one that is never retried.
+   */
   override refusal(statement: SqlStatement): Failure | null {
     const isOutside = this.#requestOptions.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
-    return isOutside && (this.hasCommitted || !statement.readonly) ? outsideTransaction : super.refusal(statement);
+    if (isOutside && this.hasCommitted) return outsideTransaction;
+    const refusal = super.refusal(statement);
+    if (!isOutside || statement.readonly || refusal !== null) return refusal;
+    statement.release();
+    throw new Halt(leftOpenError);
   }
 
   override change(type: TransactionVerb["type"], mode?: TransactionMode): StatementError | null {

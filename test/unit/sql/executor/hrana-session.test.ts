@@ -3,7 +3,12 @@ import { expect, test } from "vitest";
 import { encodeContinuation } from "../../../../src/core/base/mod.ts";
 import { HranaSession, RunContext, type SessionStep } from "../../../../src/core/sql/executor/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
-import { type BodyFormat, plainOptions, type StatementEndpoint } from "../../../../src/core/sql/results/mod.ts";
+import {
+  type BodyFormat,
+  leftOpenError,
+  plainOptions,
+  type StatementEndpoint,
+} from "../../../../src/core/sql/results/mod.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
 import { run as runSql } from "../sqlite/sqlite-fixture.ts";
 import { startSqlite, TestClock, TestDatabase } from "./database.ts";
@@ -189,6 +194,14 @@ test("a Hrana session limited to one commit rejects writes and BEGIN that follow
   client.commitsOnce = true;
   const text = client.send(["BEGIN", "DELETE FROM foo", "COMMIT", "DELETE FROM foo", "BEGIN", "SELECT 1"]);
   expect(text.match(/TRANSACTION_UNSUPPORTED/g)).toHaveLength(2);
+});
+
+test("a Hrana session limited to one commit asks for another one if a write follows a statement that has rolled back", () => {
+  const client = new Client(open());
+  client.commitsOnce = true;
+  const text = client.send(["BEGIN", "INSERT OR ROLLBACK INTO foo(id) VALUES (1), (1)", "DELETE FROM foo"]);
+  expect(text).toContain(leftOpenError.message);
+  expect(client.isOpen).toBe(false);
 });
 
 test("a Hrana session limited to one commit doesn't spend it on a PRAGMA optimize before the BEGIN", () => {
