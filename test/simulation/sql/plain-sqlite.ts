@@ -61,8 +61,10 @@ export class PlainConnection implements Disposable {
       return { sql, ...this.#answer(inPlainDialect(sql), values) };
     } catch (error) {
       if (!(error instanceof sqlite.SQLite3Error)) throw error;
-      // Until the next read, a failed ALTER TABLE leaves its schema parsed, and a failed write to an R-Tree keeps its lock.
-      if (/^ALTER| r /.test(sql)) this.#exec("SELECT 1 FROM sqlite_schema LIMIT 0");
+      // Until the next read, a failed ALTER TABLE leaves its schema parsed, and an R-Tree keeps its lock after a failed write or
+      // the rollback that one causes.
+      if (/^ALTER| r /.test(sql) || inTransaction !== this.inTransaction)
+        this.#exec("SELECT 1 FROM sqlite_schema LIMIT 0");
       return { sql, ...failedWith(error.message) };
     } finally {
       // After a failed ALTER TABLE, SQLite may keep a schema that is then rolled back. A missing table makes it check.
