@@ -54,7 +54,12 @@ const inProcess = {
 const slow = {
   ...common,
   globalSetup: "test/support/node-program.ts",
-  setupFiles: ["test/support/file-cost.ts", "test/support/failure-logs.ts", "test/support/own-environment.ts"],
+  setupFiles: [
+    "test/support/file-cost.ts",
+    "test/support/failure-logs.ts",
+    "test/support/own-environment.ts",
+    "test/support/short-lived-nodes.ts",
+  ],
 };
 
 /** These tests often wait for their processes, so more files than cores run at a time. */

@@ -55,8 +55,9 @@ function serverCommand({
   binary = join(root, `dist/quolite${exe}`),
   emulator = null,
 }: ServerOptions): readonly string[] {
-  if (runtime !== "compiled") return commandFor(runtime, `src/runtime/${runtime}/main.ts`, checkout);
-  return emulator === null ? [binary] : [emulator.program, ...emulator.args, binary];
+  if (runtime === "compiled") return emulator === null ? [binary] : [emulator.program, ...emulator.args, binary];
+  const v8Flags = runtime === "node" ? (process.env.QUOLITE_V8_FLAGS?.split(" ") ?? []) : [];
+  return commandFor(runtime, `src/runtime/${runtime}/main.ts`, checkout).toSpliced(1, 0, ...v8Flags);
 }
 
 /** `QUOLITE_HTTP_THREADS` gives every node of this checkout so many serving threads, unless its own flags say otherwise. */
