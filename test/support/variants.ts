@@ -9,5 +9,8 @@ export function variant(title: string, ...rest: [TestFunction] | [TestOptions, T
   else test(title, ...rest);
 }
 
+/** Returns all cases in the full tier, and otherwise none. */
+export const noneInCi = <Case>(cases: readonly Case[]): readonly Case[] => (isFullTier ? cases : []);
+
 /** Returns all cases in the full tier, and otherwise the first one. */
 export const firstInCi = <Case>(cases: readonly Case[]): readonly Case[] => (isFullTier ? cases : cases.slice(0, 1));

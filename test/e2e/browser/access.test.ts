@@ -13,7 +13,7 @@ import { freePort } from "../../support/free-port.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
 import { clusterKeyFlags } from "../../support/secured-cluster.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser } from "./tab.ts";
 
@@ -77,7 +77,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await shop.button("Use a token").waitFor();
   });
 
-  test("the console offers the permissions of a guest, and lists and filters the connected guests", async () => {
+  variant("the console offers the permissions of a guest, and lists and filters the connected guests", async () => {
     const hub = (await startCluster(["bun"], clusterKeyFlags())).node(1);
     for (let till = 1; till <= 12; till++) await bareGuest(hub, await guestSecret(hub, `till-${till}`));
     const tab = await logIn(hub.url, adminToken);
@@ -93,46 +93,49 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await tab.violations()).toEqual([]);
   });
 
-  test("the console creates a token that is limited to tables, and offers its holder only what it allows", async () => {
-    const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
-    const headers = { "content-type": "application/json", authorization: `Bearer ${adminSecret}` };
-    const write = (...statements: string[]) => fetch(`${url}/db/execute`, { ...postOf(statements), headers });
-    await write(
-      "CREATE TABLE secrets(id INTEGER PRIMARY KEY, name TEXT)",
-      "CREATE TABLE Notes(id INTEGER PRIMARY KEY, body TEXT, owner REFERENCES secrets)",
-      "CREATE TABLE prices(cents)",
-      "INSERT INTO secrets VALUES(1, 'x'); INSERT INTO Notes VALUES(1, 'tea', 1); INSERT INTO prices VALUES(5)",
-    );
-    const admin = await logIn(url, adminSecret);
-    await admin.page.getByLabel("Name", { exact: true }).fill("ada");
-    await admin.page.getByLabel("Permissions").fill("ui, query, execute");
-    const field = admin.page.getByRole("textbox", { name: "Tables" });
-    await field.fill("notes");
-    await admin.button("Create").click();
-    await admin.shows(".fault", /Tables must be empty, or JSON/);
-    await field.fill('{"*":["read"], "NOTES":["read","insert","update"], "secrets":[]}');
-    await admin.button("Create").click();
-    await admin.shows(".tokens tbody", /NOTES: read, insert, update\s*secrets: no access/);
+  variant(
+    "the console creates a token that is limited to tables, and offers its holder only what it allows",
+    async () => {
+      const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
+      const headers = { "content-type": "application/json", authorization: `Bearer ${adminSecret}` };
+      const write = (...statements: string[]) => fetch(`${url}/db/execute`, { ...postOf(statements), headers });
+      await write(
+        "CREATE TABLE secrets(id INTEGER PRIMARY KEY, name TEXT)",
+        "CREATE TABLE Notes(id INTEGER PRIMARY KEY, body TEXT, owner REFERENCES secrets)",
+        "CREATE TABLE prices(cents)",
+        "INSERT INTO secrets VALUES(1, 'x'); INSERT INTO Notes VALUES(1, 'tea', 1); INSERT INTO prices VALUES(5)",
+      );
+      const admin = await logIn(url, adminSecret);
+      await admin.page.getByLabel("Name", { exact: true }).fill("ada");
+      await admin.page.getByLabel("Permissions").fill("ui, query, execute");
+      const field = admin.page.getByRole("textbox", { name: "Tables" });
+      await field.fill("notes");
+      await admin.button("Create").click();
+      await admin.shows(".fault", /Tables must be empty, or JSON/);
+      await field.fill('{"*":["read"], "NOTES":["read","insert","update"], "secrets":[]}');
+      await admin.button("Create").click();
+      await admin.shows(".tokens tbody", /NOTES: read, insert, update\s*secrets: no access/);
 
-    const ada = await logIn(url, String(await admin.page.locator(".tokens code").textContent()));
-    await ada.shows(".top", /DataQueryGo to/);
-    await ada.link("Data").click();
-    await ada.shows(".tables", /^TablesNotes 1prices 1$/);
-    await ada.shows(ada.cell(1, 2), "tea");
-    await ada.press("ArrowRight", ..."milk", "Enter");
-    await ada.button(/^Save/).click();
-    const saved = async () => (await fetch(`${url}/db/query?q=SELECT+body+FROM+Notes`, { headers })).text();
-    await expect.poll(saved, { timeout: 10_000 }).toContain("milk");
-    await write("INSERT INTO Notes VALUES(2, 'rice', 1)", "CREATE TABLE shops(name)");
-    await ada.shows(ada.cell(2, 2), "rice");
-    await ada.shows(".tables", /shops/);
-    await ada.page.getByTitle("prices").click();
-    await ada.shows(".count", /^1 row/);
-    expect(await ada.button(/Add row|Follow changes/).count()).toBe(0);
-    await ada.link("Query").click();
-    await ada.run("SELECT * FROM secrets");
-    await ada.shows(".fault", /read.*secrets/);
-  });
+      const ada = await logIn(url, String(await admin.page.locator(".tokens code").textContent()));
+      await ada.shows(".top", /DataQueryGo to/);
+      await ada.link("Data").click();
+      await ada.shows(".tables", /^TablesNotes 1prices 1$/);
+      await ada.shows(ada.cell(1, 2), "tea");
+      await ada.press("ArrowRight", ..."milk", "Enter");
+      await ada.button(/^Save/).click();
+      const saved = async () => (await fetch(`${url}/db/query?q=SELECT+body+FROM+Notes`, { headers })).text();
+      await expect.poll(saved, { timeout: 10_000 }).toContain("milk");
+      await write("INSERT INTO Notes VALUES(2, 'rice', 1)", "CREATE TABLE shops(name)");
+      await ada.shows(ada.cell(2, 2), "rice");
+      await ada.shows(".tables", /shops/);
+      await ada.page.getByTitle("prices").click();
+      await ada.shows(".count", /^1 row/);
+      expect(await ada.button(/Add row|Follow changes/).count()).toBe(0);
+      await ada.link("Query").click();
+      await ada.run("SELECT * FROM secrets");
+      await ada.shows(".fault", /read.*secrets/);
+    },
+  );
 
   test("the console logs in by password or token, hides editing from read-only users, and links to a live node", async () => {
     const [tempDir, issuer] = [workspace(), new TokenIssuer()];
@@ -212,23 +215,26 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(1, 2), "live");
   });
 
-  test("on a non-loopback node, the console shows new rows without enabling change capture until the user asks for it", async () => {
-    const node = await startNode("bun");
-    await rowsOf(node.url, ...music);
-    const isRecording = async (): Promise<unknown> =>
-      JSON.parse(await (await fetch(`${node.url}/console/session`)).text()).recording_changes;
-    const tab = await open("about:blank");
-    // Tests listen on loopback only.
-    await tab.page.route("**/console/session", async (route) =>
-      route.fulfill({ json: { ...(await (await route.fetch()).json()), loopback: false } }),
-    );
-    await tab.page.goto(`${node.url}/console/#data/artist`);
-    await tab.shows(".count", "3 rows");
-    await rowsOf(node.url, "INSERT INTO artist (name) VALUES ('Sade')", "CREATE TABLE label (name)");
-    await tab.shows(tab.cell(4, 2), "Sade");
-    await tab.shows(".tables", "artist 4label 0");
-    expect(await isRecording()).toBe(false);
-    await tab.button("Follow changes").click();
-    await expect.poll(isRecording).toBe(true);
-  });
+  variant(
+    "on a non-loopback node, the console shows new rows without enabling change capture until the user asks for it",
+    async () => {
+      const node = await startNode("bun");
+      await rowsOf(node.url, ...music);
+      const isRecording = async (): Promise<unknown> =>
+        JSON.parse(await (await fetch(`${node.url}/console/session`)).text()).recording_changes;
+      const tab = await open("about:blank");
+      // Tests listen on loopback only.
+      await tab.page.route("**/console/session", async (route) =>
+        route.fulfill({ json: { ...(await (await route.fetch()).json()), loopback: false } }),
+      );
+      await tab.page.goto(`${node.url}/console/#data/artist`);
+      await tab.shows(".count", "3 rows");
+      await rowsOf(node.url, "INSERT INTO artist (name) VALUES ('Sade')", "CREATE TABLE label (name)");
+      await tab.shows(tab.cell(4, 2), "Sade");
+      await tab.shows(".tables", "artist 4label 0");
+      expect(await isRecording()).toBe(false);
+      await tab.button("Follow changes").click();
+      await expect.poll(isRecording).toBe(true);
+    },
+  );
 });

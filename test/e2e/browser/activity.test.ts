@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
 import { post, postOf, startNode, workspace } from "../../support/node-fixture.ts";
+import { variant } from "../../support/variants.ts";
 import { music, numbers, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser, telephone } from "./tab.ts";
 
@@ -93,7 +94,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth")).toBe(0);
   });
 
-  test("the console lists the largest tenants and tables, and explains SQL without its arguments", async () => {
+  variant("the console lists the largest tenants and tables, and explains SQL without its arguments", async () => {
     const { url } = await startNode("bun");
     await rowsOf(url, ...music);
     await fetch(`${url}/databases/empty`, { method: "POST" });

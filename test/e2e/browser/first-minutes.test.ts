@@ -178,7 +178,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(5, 2), "Blue");
   });
 
-  test("the console's SQL editor runs a write exactly once if the leader dies before it responds", async () => {
+  variant("the console's SQL editor runs a write exactly once if the leader dies before it responds", async () => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     await rowsOf(leader.url, "CREATE TABLE done (what)");
@@ -218,7 +218,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     },
   );
 
-  test("the console fails over from a hung node, and saves edits through another node", async () => {
+  variant("the console fails over from a hung node, and saves edits through another node", async () => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     const tab = await edit(cluster, leader.url);

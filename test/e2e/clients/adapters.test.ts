@@ -12,7 +12,7 @@ import { keyFile } from "../../support/fixed-key.ts";
 import { freePort } from "../../support/free-port.ts";
 import { open } from "../../support/this-runtime.ts";
 import { isFullTier } from "../../support/tier.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { noneInCi } from "../../support/variants.ts";
 import { application } from "./application.ts";
 
 const modules = join(import.meta.dirname, "../../../node_modules");
@@ -90,7 +90,7 @@ test.for(orms)("SQLite prepares the reads that $name sends only for their first 
   expect(statements.filter(({ runs }) => runs.at(-1) !== runs[0])).toEqual([]);
 });
 
-test.for(firstInCi(orms))("$name reads from a replica without a leader at the level none", async (orm, { skip }) => {
+test.for(noneInCi(orms))("$name reads from a replica without a leader at the level none", async (orm, { skip }) => {
   const run = await installed(orm, skip);
   const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
   const hubAddress = await address();
@@ -101,7 +101,7 @@ test.for(firstInCi(orms))("$name reads from a replica without a leader at the le
   await expect(run(process.execPath, "reads.mjs", orm.name, `http://${member.httpAddr}`, "none")).resolves.toBe("");
 });
 
-test.for(firstInCi(orms))(
+test.for(noneInCi(orms))(
   "$name does everything but migrate with a token for all actions on all tables",
   async (orm, { skip }) => {
     const run = await installed(orm, skip);

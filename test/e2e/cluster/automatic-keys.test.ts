@@ -6,7 +6,7 @@ import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } fr
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { open } from "../../support/packaged-library.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { variant } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const newKey = () => [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000] as const;
@@ -107,25 +107,28 @@ describe("the client's automatic idempotency keys", () => {
     }
   });
 
-  test("client-generated idempotency keys stay with their database through a name swap, a checkpoint and a restart", async () => {
-    const { cluster } = shared;
-    const [once, node] = [newKey(), await cluster.follower()];
-    for (const name of ["draft", "green"]) await createCounter(node, name);
-    await send(node, once, bump, "?db=draft");
-    await rename(node, "draft", "blue");
-    await rename(node, "blue", "spare");
-    await rename(node, "green", "blue");
-    await rename(node, "spare", "green");
-    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
-    await ask(node, "/snapshot", { method: "POST" });
-    await node.kill();
-    await node.start();
-    await handOver(cluster, node);
-    for (const query of ["?db=green", "?db=blue"]) {
-      await send(node, once, bump, query);
-      expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
-    }
-  });
+  variant(
+    "client-generated idempotency keys stay with their database through a name swap, a checkpoint and a restart",
+    async () => {
+      const { cluster } = shared;
+      const [once, node] = [newKey(), await cluster.follower()];
+      for (const name of ["draft", "green"]) await createCounter(node, name);
+      await send(node, once, bump, "?db=draft");
+      await rename(node, "draft", "blue");
+      await rename(node, "blue", "spare");
+      await rename(node, "green", "blue");
+      await rename(node, "spare", "green");
+      await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
+      await ask(node, "/snapshot", { method: "POST" });
+      await node.kill();
+      await node.start();
+      await handOver(cluster, node);
+      for (const query of ["?db=green", "?db=blue"]) {
+        await send(node, once, bump, query);
+        expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
+      }
+    },
+  );
 
   test.each([-86_400_000, 86_400_000])(
     "the client's writes are still deduplicated if its clock is off by %i ms",
@@ -164,23 +167,26 @@ describe("the client's automatic idempotency keys", () => {
     expect(await count()).toBe(before);
   });
 
-  test("a leader that has lost its file of idempotency records rejects a retried write with 409 instead of rerunning it", async () => {
-    // In the shared cluster, the erasure of a dropped database may make the node fetch a snapshot, which brings the records back.
-    const cluster = await startCluster(["node", "bun", "deno"]);
-    await write(await cluster.leader(), "CREATE TABLE counter AS SELECT 0 AS n");
-    const [once, node] = [newKey(), await cluster.follower()];
-    await send(node, once);
-    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(1);
-    await ask(node, "/snapshot", { method: "POST" });
-    await node.kill();
-    rmSync(join(node.dir, "receipts"));
-    await node.start();
-    await handOver(cluster, node);
-    expect(await send(node, once)).toMatchObject({ status: 409 });
-    const db = await behindProxy(node);
-    expect(await db.query(bump)).toEqual([{ n: 2 }]);
-    expect(await numberOf(node, "SELECT n FROM counter")).toBe(2);
-  });
+  variant(
+    "a leader that has lost its file of idempotency records rejects a retried write with 409 instead of rerunning it",
+    async () => {
+      // In the shared cluster, the erasure of a dropped database may make the node fetch a snapshot, which brings the records back.
+      const cluster = await startCluster(["node", "bun", "deno"]);
+      await write(await cluster.leader(), "CREATE TABLE counter AS SELECT 0 AS n");
+      const [once, node] = [newKey(), await cluster.follower()];
+      await send(node, once);
+      await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(1);
+      await ask(node, "/snapshot", { method: "POST" });
+      await node.kill();
+      rmSync(join(node.dir, "receipts"));
+      await node.start();
+      await handOver(cluster, node);
+      expect(await send(node, once)).toMatchObject({ status: 409 });
+      const db = await behindProxy(node);
+      expect(await db.query(bump)).toEqual([{ n: 2 }]);
+      expect(await numberOf(node, "SELECT n FROM counter")).toBe(2);
+    },
+  );
 });
 
 test("opening a client as a user who may only read causes no failed statement", async () => {
@@ -229,7 +235,7 @@ const backupOf = async ({ url }: MemberProcess, query = "") =>
 const unknown = { code: "OUTCOME_UNKNOWN", key: expect.any(String) };
 
 describe("duplicate delivery of a client's write", () => {
-  test("a write is applied once if its duplicate reaches a leader that has just installed a snapshot", async () => {
+  variant("a write is applied once if its duplicate reaches a leader that has just installed a snapshot", async () => {
     const cluster = await startCluster([anyRuntime], ["-raft-snap", "1"]);
     const first = cluster.node(1);
     const { db, proxy } = await interrupted(first);
@@ -245,24 +251,27 @@ describe("duplicate delivery of a client's write", () => {
     expect(await db.query(bump)).toEqual([{ n: 2 }]);
   });
 
-  test("a retried write reports OUTCOME_UNKNOWN and is not reapplied after the cluster is booted from a backup", async () => {
-    const node = (await startCluster(["bun"])).node(1);
-    const { db, proxy } = await interrupted(node);
-    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-    proxy.between = async () => {
-      const body = await backupOf(node);
-      await node.kill();
-      node.wipe();
-      await node.start();
-      expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
-    };
-    const error = await db.query(bump).catch((reason) => reason);
-    expect(error).toMatchObject(unknown);
-    await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
-    expect(await db.query(bump)).toEqual([{ n: 2 }]);
-  });
+  variant(
+    "a retried write reports OUTCOME_UNKNOWN and is not reapplied after the cluster is booted from a backup",
+    async () => {
+      const node = (await startCluster(["bun"])).node(1);
+      const { db, proxy } = await interrupted(node);
+      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+      proxy.between = async () => {
+        const body = await backupOf(node);
+        await node.kill();
+        node.wipe();
+        await node.start();
+        expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
+      };
+      const error = await db.query(bump).catch((reason) => reason);
+      expect(error).toMatchObject(unknown);
+      await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
+      expect(await db.query(bump)).toEqual([{ n: 2 }]);
+    },
+  );
 
-  test("a client that waits for a lock acquires it after the cluster is wiped and recreated", async () => {
+  variant("a client that waits for a lock acquires it after the cluster is wiped and recreated", async () => {
     const node = (await startCluster(["bun"])).node(1);
     const [holder, standby] = [await open({ url: node.url }), await open({ url: node.url })];
     onTestFinished(() => standby.close());
@@ -304,7 +313,7 @@ describe("duplicate delivery of a client's write", () => {
     expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
   });
 
-  test.each(["", "&fmt=sql"])(
+  test.each(firstInCi(["", "&fmt=sql"]))(
     "a retry with the failed call's idempotency key gets OUTCOME_UNKNOWN after a load (%s) moved or undid the write",
     async (format) => {
       const node = (await startCluster([anyRuntime])).node(1);

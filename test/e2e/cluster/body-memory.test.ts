@@ -1,18 +1,19 @@
 import { describe, expect, test } from "vitest";
 import { ask } from "../../support/cluster-fixture.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { firstInCi } from "../../support/variants.ts";
 import { routes, script, send, startThree } from "./large-bodies.ts";
 
 describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", (runtime) => {
   test("loading a 200 MiB SQL script keeps only one copy of it in each node's memory", async () => {
     const [cluster, file] = [await startThree(runtime), script()];
-    for (const route of isFullTier ? routes : routes.filter((_, at) => at % 3 === 0))
-      await send(cluster, "/db/load?", file, route);
+    const ownRoutes = firstInCi(routes);
+    for (const route of ownRoutes) await send(cluster, "/db/load?", file, route);
     // The writer has its usual page cache again.
     const asked = await ask(
       await cluster.leader(),
-      "/db/request?db=b",
+      `/db/request?db=${ownRoutes.at(-1)?.database}`,
       postOf(["DELETE FROM t WHERE 0", "PRAGMA cache_size"]),
     );
     expect(asked.text).toContain('"values":[[-16384]]');

@@ -77,7 +77,7 @@ variant("a forwarded backup is aborted on both nodes when an endless query starv
   await finish(await beginBackup(follower));
 });
 
-test("a backup completes while an endless query runs on a node with -readers=1", async () => {
+variant("a backup completes while an endless query runs on a node with -readers=1", async () => {
   const [leader] = await filledCluster(["-readers=1"]);
   const body = await beginBackup(leader);
   const stop = await beginEndlessQuery(leader);
@@ -85,7 +85,7 @@ test("a backup completes while an endless query runs on a node with -readers=1",
   stop();
 });
 
-test("a follower aborts a forwarded backup when the leader freezes", async () => {
+variant("a follower aborts a forwarded backup when the leader freezes", async () => {
   const [leader, follower] = await filledCluster();
   const body = await beginBackup(follower, "&compress");
   leader.pause();

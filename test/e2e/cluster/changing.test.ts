@@ -80,7 +80,7 @@ describe("read replicas", () => {
     await expectSame(cluster, ["n1", "n2", "n3?"]);
   });
 
-  test("a read replica can't be the target of a leadership transfer, and is never elected", async () => {
+  variant("a read replica can't be the target of a leadership transfer, and is never elected", async () => {
     const { cluster } = shared;
     const { status, text } = await giveUpLeadership(await cluster.leader(), `{"id":"n3"}`);
     expect([status, text]).toEqual([500, "stepdown: target is not a voter\n"]);
@@ -197,7 +197,7 @@ describe("shrinking a cluster", () => {
     expect([status, text]).toEqual([500, "need at least one voter in configuration: {[]}\n"]);
   });
 
-  test("a removed node that restarts with -join waits for a leader, and then rejoins", async () => {
+  variant("a removed node that restarts with -join waits for a leader, and then rejoins", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -253,29 +253,34 @@ describe("shrinking a cluster", () => {
     for (const node of cluster.nodes) expect(await numberOf(node, count, "?level=linearizable")).toBe(2);
   });
 
-  test("wiped nodes with -bootstrap-expect don't bootstrap a new cluster while a member still has the old one", async () => {
-    const cluster = await idleCluster(threeNodes);
-    const { nodes } = cluster;
-    const [first, second, kept] = [cluster.node(1), cluster.node(2), cluster.node(3)];
-    const flags = ["-bootstrap-expect", "2", "-join", `${first.raftAddress},${second.raftAddress}`];
-    await Promise.all([first.start(flags), second.start(flags)]);
-    await kept.start(["-join", first.raftAddress]);
-    await write(await cluster.leader(), table, insert);
-    await eventually(async () => expect(await numberOf(kept, count, "?level=none")).toBe(1));
-    // One of them returns by itself.
-    await first.kill();
-    first.wipe();
-    await first.start(flags);
-    await expectSame(cluster, ["n1", "n2", "n3"]);
-    // Two lost disks are too many for a majority, and enough to found a cluster. The third node is not in their list.
-    await cluster.end();
-    for (const node of [first, second]) node.wipe();
-    await (await kept.launch()).ready("/readyz?noleader");
-    await Promise.all([first.launch(flags), second.launch(flags)]);
-    for (const { server } of [first, second])
-      await eventually(() => expect(server.output).toContain(`n3 at ${kept.raftAddress} belongs to a cluster already`));
-    for (const node of nodes) expect((await node.view())?.leader).toBe("");
-  });
+  variant(
+    "wiped nodes with -bootstrap-expect don't bootstrap a new cluster while a member still has the old one",
+    async () => {
+      const cluster = await idleCluster(threeNodes);
+      const { nodes } = cluster;
+      const [first, second, kept] = [cluster.node(1), cluster.node(2), cluster.node(3)];
+      const flags = ["-bootstrap-expect", "2", "-join", `${first.raftAddress},${second.raftAddress}`];
+      await Promise.all([first.start(flags), second.start(flags)]);
+      await kept.start(["-join", first.raftAddress]);
+      await write(await cluster.leader(), table, insert);
+      await eventually(async () => expect(await numberOf(kept, count, "?level=none")).toBe(1));
+      // One of them returns by itself.
+      await first.kill();
+      first.wipe();
+      await first.start(flags);
+      await expectSame(cluster, ["n1", "n2", "n3"]);
+      // Two lost disks are too many for a majority, and enough to found a cluster. The third node is not in their list.
+      await cluster.end();
+      for (const node of [first, second]) node.wipe();
+      await (await kept.launch()).ready("/readyz?noleader");
+      await Promise.all([first.launch(flags), second.launch(flags)]);
+      for (const { server } of [first, second])
+        await eventually(() =>
+          expect(server.output).toContain(`n3 at ${kept.raftAddress} belongs to a cluster already`),
+        );
+      for (const node of nodes) expect((await node.view())?.leader).toBe("");
+    },
+  );
 
   test("-raft-cluster-remove-shutdown removes each node that stops, except the last one", async () => {
     const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-cluster-remove-shutdown"]);
@@ -331,7 +336,7 @@ describe("shrinking a cluster", () => {
 });
 
 describe("advertised addresses", () => {
-  test("peers, /nodes and redirects use a node's advertised addresses", async () => {
+  variant("peers, /nodes and redirects use a node's advertised addresses", async () => {
     const cluster = await startCluster(["bun"], longRaftTimeouts);
     const first = cluster.node(1);
     await write(first, table, insert);

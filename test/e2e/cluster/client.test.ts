@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 
 test("a client that knows only the leader's URL survives its death without errors, duplicates or missed changes", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
@@ -46,7 +47,7 @@ test("a client that knows only the leader's URL survives its death without error
   }
 });
 
-test("a graceful stop of the leader fails none of the transactions that compete for the write lock", async () => {
+variant("a graceful stop of the leader fails none of the transactions that compete for the write lock", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   const urls = (await cluster.followers()).map(({ url }) => url);

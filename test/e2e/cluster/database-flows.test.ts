@@ -8,6 +8,7 @@ import { type Answer, ask, eventually, sharedCluster, startCluster } from "../..
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 import { restore } from "../node/restore-command.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
@@ -259,33 +260,38 @@ test("a backup of a named database is a plain SQLite file, and a load leaves the
   expect(String(await download("fmt=sql"))).not.toContain("sqlite_");
 });
 
-test("a full backup restores all named databases to a new cluster, whose webhook and replica include them", async () => {
-  await create("moved");
-  const [receiver, tempDir] = [await WebhookReceiver.start(), workspace()];
-  const flags = ["-cdc-config", receiver.url, "-replicate", `file://${tempDir}/replica`, "-replicate-interval=100ms"];
-  const cluster = await startCluster(["node"], flags);
-  const fresh = await cluster.leader();
-  const booted = await ask(fresh, "/boot", { method: "POST", body: Buffer.from(await download("vacuum")) });
-  expect(booted.status, booted.text).toBe(200);
-  expect(cluster.output).toContain("named databases are in use");
-  expect((await ask(fresh, "/boot", { method: "POST", body: Buffer.from(fileOf(table)) })).status).toBe(409);
-  const deleted = ["CREATE TABLE gone AS SELECT replace(hex(zeroblob(9000)), '00', 'SECRET')", "DROP TABLE gone"];
-  for (const sql of deleted) await ask(fresh, "/db/execute?db=moved", postOf([sql]));
-  await ask(fresh, "/db/execute?db=moved", postOf(["UPDATE t SET v = 101"]));
-  await eventually(() =>
-    expect(receiver.items.at(-1)?.events).toMatchObject([{ database: "moved", after: { v: 101 } }]),
-  );
-  const output = join(tempDir, "moved.sqlite");
-  const restored = (...more: readonly string[]) =>
-    restore("node", "-force", "-o", output, ...more, `file://${tempDir}/replica`);
-  const value = (): unknown[] => inFile(readFileSync(output), "SELECT v FROM t", "PRAGMA integrity_check");
-  const txid = await eventually(() => {
-    const { stdout } = restored("-d", "moved");
-    expect(value()).toEqual([101, "ok"]);
-    return /state (\w+)/.exec(stdout)?.[1] ?? "";
-  });
-  expect(readFileSync(output).includes("SECRET")).toBe(false);
-  await order("DELETE", "moved", undefined, fresh);
-  await eventually(() => expect(restored("-d", "moved").stderr).toContain("there is no database moved in that state"));
-  expect([restored("-d", "moved", "-txid", txid).status, ...value()]).toEqual([0, 101, "ok"]);
-});
+variant(
+  "a full backup restores all named databases to a new cluster, whose webhook and replica include them",
+  async () => {
+    await create("moved");
+    const [receiver, tempDir] = [await WebhookReceiver.start(), workspace()];
+    const flags = ["-cdc-config", receiver.url, "-replicate", `file://${tempDir}/replica`, "-replicate-interval=100ms"];
+    const cluster = await startCluster(["node"], flags);
+    const fresh = await cluster.leader();
+    const booted = await ask(fresh, "/boot", { method: "POST", body: Buffer.from(await download("vacuum")) });
+    expect(booted.status, booted.text).toBe(200);
+    expect(cluster.output).toContain("named databases are in use");
+    expect((await ask(fresh, "/boot", { method: "POST", body: Buffer.from(fileOf(table)) })).status).toBe(409);
+    const deleted = ["CREATE TABLE gone AS SELECT replace(hex(zeroblob(9000)), '00', 'SECRET')", "DROP TABLE gone"];
+    for (const sql of deleted) await ask(fresh, "/db/execute?db=moved", postOf([sql]));
+    await ask(fresh, "/db/execute?db=moved", postOf(["UPDATE t SET v = 101"]));
+    await eventually(() =>
+      expect(receiver.items.at(-1)?.events).toMatchObject([{ database: "moved", after: { v: 101 } }]),
+    );
+    const output = join(tempDir, "moved.sqlite");
+    const restored = (...more: readonly string[]) =>
+      restore("node", "-force", "-o", output, ...more, `file://${tempDir}/replica`);
+    const value = (): unknown[] => inFile(readFileSync(output), "SELECT v FROM t", "PRAGMA integrity_check");
+    const txid = await eventually(() => {
+      const { stdout } = restored("-d", "moved");
+      expect(value()).toEqual([101, "ok"]);
+      return /state (\w+)/.exec(stdout)?.[1] ?? "";
+    });
+    expect(readFileSync(output).includes("SECRET")).toBe(false);
+    await order("DELETE", "moved", undefined, fresh);
+    await eventually(() =>
+      expect(restored("-d", "moved").stderr).toContain("there is no database moved in that state"),
+    );
+    expect([restored("-d", "moved", "-txid", txid).status, ...value()]).toEqual([0, 101, "ok"]);
+  },
+);

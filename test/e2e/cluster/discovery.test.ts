@@ -16,6 +16,7 @@ import {
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 import { DnsServer } from "./dns-server.ts";
 
 /** Prefix of a command that asks this name server only. */
@@ -155,7 +156,7 @@ describe.runIf(canUnshare)("discovery through a DNS server", () => {
   });
 });
 
-test("RQLITE_DISCO_DNS_HOSTS replaces the DNS lookup for discovery", async () => {
+variant("RQLITE_DISCO_DNS_HOSTS replaces the DNS lookup for discovery", async () => {
   const cluster = await idleCluster(threeNodes, ["-disco-mode", "dns", "-bootstrap-expect", "3"]);
   vi.stubEnv("RQLITE_DISCO_DNS_HOSTS", cluster.nodes.map(({ ports }) => `localhost:${ports.raft}`).join());
   await Promise.all(cluster.nodes.map((node) => node.start()));

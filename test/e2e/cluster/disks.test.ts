@@ -93,23 +93,24 @@ variant("a leadership transfer does not wait for the leader's hung disk", async 
   await writing;
 });
 
-test("while all disks hang, the leader keeps its term and every node reports the stall in /readyz", async ({
-  skip,
-}) => {
-  const { cluster, leader } = await clusterWithTable();
-  // After so many small writes, a single node would sync on its main thread.
-  for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
-  const term = await metric(leader, "quolite_raft_term");
-  const resumes = await Promise.all(cluster.nodes.map((node) => hang(node, skip)));
-  const writing = write(leader, "INSERT INTO foo VALUES(2)");
-  await later(12_000);
-  for (const node of cluster.nodes) expect(await readiness(node)).toMatch(stalled);
-  for (const resume of resumes) resume();
-  await writing;
-  expect(await leader.view()).toMatchObject({ state: "Leader", term });
-});
+variant(
+  "while all disks hang, the leader keeps its term and every node reports the stall in /readyz",
+  async ({ skip }) => {
+    const { cluster, leader } = await clusterWithTable();
+    // After so many small writes, a single node would sync on its main thread.
+    for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
+    const term = await metric(leader, "quolite_raft_term");
+    const resumes = await Promise.all(cluster.nodes.map((node) => hang(node, skip)));
+    const writing = write(leader, "INSERT INTO foo VALUES(2)");
+    await later(12_000);
+    for (const node of cluster.nodes) expect(await readiness(node)).toMatch(stalled);
+    for (const resume of resumes) resume();
+    await writing;
+    expect(await leader.view()).toMatchObject({ state: "Leader", term });
+  },
+);
 
-test("a long-running statement causes no election, and is not reported as a hung disk", async () => {
+variant("a long-running statement causes no election, and is not reported as a hung disk", async () => {
   const { leader } = await clusterWithTable();
   const term = await metric(leader, "quolite_raft_term");
   const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT count(*) FROM c";

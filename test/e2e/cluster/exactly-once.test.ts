@@ -191,7 +191,7 @@ class CutRoad {
   }
 }
 
-test("dropped connections between nodes neither lose nor duplicate a forwarded write", async () => {
+variant("dropped connections between nodes neither lose nor duplicate a forwarded write", async () => {
   const cluster = await idleCluster([]);
   const roads: CutRoad[] = [];
   for (let nth = 0; nth < 3; nth++) {

@@ -167,7 +167,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2?"]);
   });
 
-  test("a two-node cluster recovers after one or both nodes change their addresses", async () => {
+  variant("a two-node cluster recovers after one or both nodes change their addresses", async () => {
     const cluster = await startCluster(["node", "bun"]);
     await write(await cluster.leader(), table, insert);
     const move = async (...moved: readonly MemberProcess[]): Promise<void> => {
@@ -377,7 +377,7 @@ describe("rejected joins", () => {
   });
 });
 
-test("a joining node reports a leader only once it is ready", async () => {
+variant("a joining node reports a leader only once it is ready", async () => {
   const cluster = await idleCluster([anyRuntime, anyRuntime]);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   await first.start();
@@ -389,22 +389,25 @@ test("a joining node reports a leader only once it is ready", async () => {
   await started;
 });
 
-test("a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected", async () => {
-  const cluster = await startCluster([anyRuntime, anyRuntime], longRaftTimeouts);
-  const [other, leaver] = [cluster.node(1), cluster.node(2)];
-  await handOver(cluster, leaver);
-  await write(leaver, table, insert);
-  await other.kill();
-  const removal = ask(leaver, "/remove", { method: "DELETE", body: '{"id":"n2"}' }).catch(() => null);
-  await eventually(async () => expect((await leaver.view())?.members).toHaveLength(1));
-  // The status shows the entry before it is on the disk.
-  await later(300);
-  await leaver.kill();
-  await removal;
+variant(
+  "a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected",
+  async () => {
+    const cluster = await startCluster([anyRuntime, anyRuntime], longRaftTimeouts);
+    const [other, leaver] = [cluster.node(1), cluster.node(2)];
+    await handOver(cluster, leaver);
+    await write(leaver, table, insert);
+    await other.kill();
+    const removal = ask(leaver, "/remove", { method: "DELETE", body: '{"id":"n2"}' }).catch(() => null);
+    await eventually(async () => expect((await leaver.view())?.members).toHaveLength(1));
+    // The status shows the entry before it is on the disk.
+    await later(300);
+    await leaver.kill();
+    await removal;
 
-  await leaver.launch([...raftTimeouts("1s"), "-join", other.raftAddress, "-join-attempts", "1"]);
-  await eventually(() => expect(leaver.server.output).toMatch(/may need its vote|clustering failure/));
-  expect(leaver.server.output).not.toContain("clustering failure");
-  await other.start(raftTimeouts("1s"));
-  await eventually(async () => expect(await numberOf(other, "SELECT count(*) FROM foo", "?level=strong")).toBe(1));
-});
+    await leaver.launch([...raftTimeouts("1s"), "-join", other.raftAddress, "-join-attempts", "1"]);
+    await eventually(() => expect(leaver.server.output).toMatch(/may need its vote|clustering failure/));
+    expect(leaver.server.output).not.toContain("clustering failure");
+    await other.start(raftTimeouts("1s"));
+    await eventually(async () => expect(await numberOf(other, "SELECT count(*) FROM foo", "?level=strong")).toBe(1));
+  },
+);

@@ -7,6 +7,7 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseClusterKeys } from "../../../src/core/auth/key-derivation.ts";
 import { eventually, sharedCluster, startCluster } from "../../support/cluster-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
+import { variant } from "../../support/variants.ts";
 
 const tempDir = mkdtempSync(join(tmpdir(), "quolite-tokens-"));
 afterAll(() => rmSync(tempDir, { recursive: true }));
@@ -220,7 +221,7 @@ describe("access tokens", () => {
     expect((await call(node, "POST /db/query", ["PRAGMA integrity_check"])).text).toContain('[["ok"]]');
   });
 
-  test("a token's holder can't evade the database's time limit with a trigger on the lease table", async () => {
+  variant("a token's holder can't evade the database's time limit with a trigger on the lease table", async () => {
     const node = await follower();
     await call(node, "POST /databases/slow");
     const secret = await create(node, "slow", { db: "slow" });
@@ -244,7 +245,7 @@ describe("access tokens", () => {
     expect((await call(node, "GET /db/tables", undefined, secret)).text).toContain("has expired");
   });
 
-  test("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
+  variant("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
     const node = await follower();
     const [honest, forged] = [await create(node, "honest"), await create(node, "forged")];
     const file = edited(

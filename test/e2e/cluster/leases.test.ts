@@ -9,7 +9,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { firstInCi, variant } from "../../support/variants.ts";
+import { noneInCi, variant } from "../../support/variants.ts";
 import { application } from "../clients/application.ts";
 
 const page = ["coordination.md", "reference/coordination.md"]
@@ -105,7 +105,7 @@ test("loading a backup neither revives nor ends a lease, even if the leader dies
 });
 
 test.each(
-  firstInCi([
+  noneInCi([
     ["-auto-restore", 404],
     ["-restore-from", 200],
   ]),
@@ -204,71 +204,76 @@ variant("a leader that resumes after a long pause expires no lease, and renewals
   expect(await numberOf(leader, "SELECT count(*) FROM quolite_leases", "?level=linearizable")).toBe(50);
 });
 
-test("the manual's lease commands work, leases are limited per database, and they expire after a restart", async () => {
-  const node = (await startCluster(["bun"], ["-http-threads", "2"])).node(1);
-  const printed = await new PageShell(workspace()).run(blockOf("sh").replaceAll("localhost:4001", node.httpAddress));
-  expect(printed).toMatch(/^(\{"id":\d+,"ttl_ms":15000\})\1/);
-  const grant = (path = "") => ask(node, `/db/leases${path}`, { method: "POST", body: '{"ttl":"1s"}' });
-  await write(
-    node,
-    "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 25000) INSERT INTO quolite_leases(ttl_ms) SELECT 3600000 FROM n",
-  );
-  await eventually(async () => expect((await grant()).text).toMatch(/^too many leases/));
-  await ask(node, "/databases/acme", { method: "POST" });
-  expect((await grant("?db=acme")).status).toBe(201);
-  await write(node, "UPDATE quolite_leases SET ttl_ms = 1000");
-  await node.kill();
-  await node.start();
-  for (const path of ["", "?db=acme"])
-    await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM quolite_leases", path)).toBe(0));
-  const marks = "SELECT count(*) FROM sqlite_databases WHERE settings ->> 'leases'";
-  expect(await numberOf(node, marks)).toBe(1);
-  await eventually(async () => expect(await numberOf(node, marks)).toBe(0), 100_000);
-}, 200_000);
+variant(
+  "the manual's lease commands work, leases are limited per database, and they expire after a restart",
+  async () => {
+    const node = (await startCluster(["bun"], ["-http-threads", "2"])).node(1);
+    const printed = await new PageShell(workspace()).run(blockOf("sh").replaceAll("localhost:4001", node.httpAddress));
+    expect(printed).toMatch(/^(\{"id":\d+,"ttl_ms":15000\})\1/);
+    const grant = (path = "") => ask(node, `/db/leases${path}`, { method: "POST", body: '{"ttl":"1s"}' });
+    await write(
+      node,
+      "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 25000) INSERT INTO quolite_leases(ttl_ms) SELECT 3600000 FROM n",
+    );
+    await eventually(async () => expect((await grant()).text).toMatch(/^too many leases/));
+    await ask(node, "/databases/acme", { method: "POST" });
+    expect((await grant("?db=acme")).status).toBe(201);
+    await write(node, "UPDATE quolite_leases SET ttl_ms = 1000");
+    await node.kill();
+    await node.start();
+    for (const path of ["", "?db=acme"])
+      await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM quolite_leases", path)).toBe(0));
+    const marks = "SELECT count(*) FROM sqlite_databases WHERE settings ->> 'leases'";
+    expect(await numberOf(node, marks)).toBe(1);
+    await eventually(async () => expect(await numberOf(node, marks)).toBe(0), 100_000);
+  },
+);
 
-test("drizzle-kit push and Prisma work with the manual's definitions of the lease table", { timeout: 400_000 }, async ({
-  skip,
-}) => {
-  const packages = [
-    "drizzle-kit@0.31",
-    "drizzle-orm@0.45",
-    "@libsql/client@0.17",
-    "@prisma/client@7.10.1",
-    "prisma@7.10.1",
-  ];
-  const tempDir = await application(packages, "links").catch((error) => skip(String(error)));
-  onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
-  const { url } = (await startCluster(["bun"])).node(1);
-  const db = await open({ url });
-  onTestFinished(() => db.close());
-  const lock = await db.lock("a", { ttl: "10m" });
-  const own = `import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
+variant(
+  "drizzle-kit push and Prisma work with the manual's definitions of the lease table",
+  { timeout: 400_000 },
+  async ({ skip }) => {
+    const packages = [
+      "drizzle-kit@0.31",
+      "drizzle-orm@0.45",
+      "@libsql/client@0.17",
+      "@prisma/client@7.10.1",
+      "prisma@7.10.1",
+    ];
+    const tempDir = await application(packages, "links").catch((error) => skip(String(error)));
+    onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+    const { url } = (await startCluster(["bun"])).node(1);
+    const db = await open({ url });
+    onTestFinished(() => db.close());
+    const lock = await db.lock("a", { ttl: "10m" });
+    const own = `import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
     export const users = sqliteTable("users", { id: integer().primaryKey() });`;
-  const files = {
-    "own.ts": own,
-    "all.ts": own + blockOf("ts"),
-    "schema.prisma": `generator client {\nprovider = "prisma-client"\noutput = "./generated"\n}
+    const files = {
+      "own.ts": own,
+      "all.ts": own + blockOf("ts"),
+      "schema.prisma": `generator client {\nprovider = "prisma-client"\noutput = "./generated"\n}
       datasource db {\nprovider = "sqlite"\n}\n${blockOf("prisma")}`,
-    "list.mjs": `import { open } from "quolite/client";
+      "list.mjs": `import { open } from "quolite/client";
       import { adapter } from "quolite/prisma";
       import { PrismaClient } from "./generated/client.ts";
       const db = await open({ url: "${url}" });
       { await using other = await db.lock("b"); }
       console.log(String((await new PrismaClient({ adapter: adapter(db) }).lease.findMany()).map(({ id }) => id)));
       await db.close();`,
-  };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(tempDir, name), text);
-  const shell = new PageShell(tempDir);
-  // With these variables, Prisma asks no server for news or for its engine of migrations.
-  const run = (args: string) =>
-    shell.run(`CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true ${process.execPath} ${args} </dev/null`);
-  const push = `node_modules/drizzle-kit/bin.cjs push --verbose --dialect sqlite --url ${url} --schema`;
-  for (const schema of ["own.ts --tablesFilter '!quolite_leases'", "all.ts"]) {
-    const printed = await run(`${push} ${schema}`);
-    expect(printed).toContain("Changes applied");
-    expect(printed).not.toContain("DROP");
-  }
-  expect(await run(`${push} all.ts`)).toContain("No changes detected");
-  await run("node_modules/prisma/build/index.js generate");
-  expect(await run("list.mjs")).toMatch(new RegExp(`^${lock.id}$`, "m"));
-});
+    };
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(tempDir, name), text);
+    const shell = new PageShell(tempDir);
+    // With these variables, Prisma asks no server for news or for its engine of migrations.
+    const run = (args: string) =>
+      shell.run(`CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true ${process.execPath} ${args} </dev/null`);
+    const push = `node_modules/drizzle-kit/bin.cjs push --verbose --dialect sqlite --url ${url} --schema`;
+    for (const schema of ["own.ts --tablesFilter '!quolite_leases'", "all.ts"]) {
+      const printed = await run(`${push} ${schema}`);
+      expect(printed).toContain("Changes applied");
+      expect(printed).not.toContain("DROP");
+    }
+    expect(await run(`${push} all.ts`)).toContain("No changes detected");
+    await run("node_modules/prisma/build/index.js generate");
+    expect(await run("list.mjs")).toMatch(new RegExp(`^${lock.id}$`, "m"));
+  },
+);

@@ -15,7 +15,7 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { firstInCi, variant } from "../../support/variants.ts";
+import { firstInCi, noneInCi, variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE t(x)";
 const insert = "INSERT INTO t VALUES(1)";
@@ -105,7 +105,7 @@ describe("writes that wait behind a long statement fail without effect", () => {
   });
 
   test.for(
-    firstInCi([
+    noneInCi([
       ["-raft-apply-timeout", "1s", ""],
       ["their own timeout", "1m", "?timeout=4s"],
     ] as const),

@@ -10,7 +10,7 @@ import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 const schema = 'CREATE TABLE IF NOT EXISTS t(x UNIQUE); CREATE INDEX IF NOT EXISTS "By x" ON t(x); -- done';
 const steps = ["CREATE TABLE orders(item); INSERT INTO orders VALUES('tea')"];
@@ -101,41 +101,47 @@ test.for(firstInCi([true, false]))(
   },
 );
 
-test("a replica serves its copy beside a hub of another cluster or key, says why, and follows its own hub again", async () => {
-  const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
-  const keyFile = join(workspace(), "cluster.key");
-  writeFileSync(keyFile, clusterKey);
-  const hubOptions = { dir: workspace(), nodeId: "hub", raftAddr: await address(), clusterKey: keyFile };
-  const hub = await opened({ ...hubOptions, schema });
-  await hub.execute("INSERT INTO t VALUES(1)");
-  const member = { nodeId: "device", join: [hubOptions.raftAddr], raftNonVoter: true, raftOutboundOnly: true };
-  const httpAddr = await address();
-  const options = { ...member, dir: workspace(), httpAddr, clusterKey: keyFile, level: "none" } as const;
-  await (await opened(options)).close();
-  await hub.close();
+variant(
+  "a replica serves its copy beside a hub of another cluster or key, says why, and follows its own hub again",
+  async () => {
+    const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+    const keyFile = join(workspace(), "cluster.key");
+    writeFileSync(keyFile, clusterKey);
+    const hubOptions = { dir: workspace(), nodeId: "hub", raftAddr: await address(), clusterKey: keyFile };
+    const hub = await opened({ ...hubOptions, schema });
+    await hub.execute("INSERT INTO t VALUES(1)");
+    const member = { nodeId: "device", join: [hubOptions.raftAddr], raftNonVoter: true, raftOutboundOnly: true };
+    const httpAddr = await address();
+    const options = { ...member, dir: workspace(), httpAddr, clusterKey: keyFile, level: "none" } as const;
+    await (await opened(options)).close();
+    await hub.close();
 
-  const restored = await opened({ ...hubOptions, dir: workspace() });
-  const expectProblem = async (db: Database, text: string): Promise<void> => {
-    await eventually(async () => expect((await db.copyStatus()).problem).toContain(text));
-    expect(await db.query(all)).toEqual([{ x: 1 }]);
-  };
-  const first = await opened(options);
-  await expectProblem(first, "belongs to another cluster");
-  await expectProblem(await opened({ url: `http://${httpAddr}`, auth: adminToken, level: "none" }), "another cluster");
-  await first.close();
-  await restored.close();
+    const restored = await opened({ ...hubOptions, dir: workspace() });
+    const expectProblem = async (db: Database, text: string): Promise<void> => {
+      await eventually(async () => expect((await db.copyStatus()).problem).toContain(text));
+      expect(await db.query(all)).toEqual([{ x: 1 }]);
+    };
+    const first = await opened(options);
+    await expectProblem(first, "belongs to another cluster");
+    await expectProblem(
+      await opened({ url: `http://${httpAddr}`, auth: adminToken, level: "none" }),
+      "another cluster",
+    );
+    await first.close();
+    await restored.close();
 
-  await opened(hubOptions);
-  const ownKeyFile = join(workspace(), "cluster.key");
-  // The device trusts the hub, but signs with a key that the hub doesn't have.
-  writeFileSync(ownKeyFile, `qlk_${"2b".repeat(32)}\n${clusterKey}`);
-  const second = await opened({ ...options, clusterKey: ownKeyFile });
-  await expectProblem(second, "check this node's -cluster-key");
-  writeFileSync(ownKeyFile, clusterKey);
-  await eventually(async () =>
-    expect(await second.copyStatus()).toStrictEqual({ ageMs: expect.any(Number), hasLeader: true }),
-  );
-});
+    await opened(hubOptions);
+    const ownKeyFile = join(workspace(), "cluster.key");
+    // The device trusts the hub, but signs with a key that the hub doesn't have.
+    writeFileSync(ownKeyFile, `qlk_${"2b".repeat(32)}\n${clusterKey}`);
+    const second = await opened({ ...options, clusterKey: ownKeyFile });
+    await expectProblem(second, "check this node's -cluster-key");
+    writeFileSync(ownKeyFile, clusterKey);
+    await eventually(async () =>
+      expect(await second.copyStatus()).toStrictEqual({ ageMs: expect.any(Number), hasLeader: true }),
+    );
+  },
+);
 
 test("a secured replica that is killed serves its rows and tokens while the hub is silent", async () => {
   const keyFile = join(workspace(), "cluster.key");

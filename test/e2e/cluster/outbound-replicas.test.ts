@@ -93,7 +93,7 @@ variant(
   },
 );
 
-test("a voter is refused the flag -raft-outbound-only", async () => {
+variant("a voter is refused the flag -raft-outbound-only", async () => {
   const cluster = await startCluster(["bun", "bun"], longRaftTimeouts);
   const voter = cluster.node(2);
   await voter.kill();

@@ -21,7 +21,7 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { firstInCi, variant } from "../../support/variants.ts";
+import { noneInCi, variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -42,7 +42,7 @@ async function fill(node: MemberProcess): Promise<void> {
 }
 
 describe("losing nodes", () => {
-  test.each(firstInCi(["lost its quorum", "been removed"]))(
+  test.each(noneInCi(["lost its quorum", "been removed"]))(
     "with -raft-cluster-remove-shutdown, a node that has %s fails to remove itself, and exits with 1",
     async (cause) => {
       const cluster = await startCluster([anyRuntime, anyRuntime], [...rather, "-raft-cluster-remove-shutdown"]);
@@ -73,7 +73,7 @@ describe("losing nodes", () => {
 describe("crashes and restarts", () => {
   const shared = sharedCluster(threeNodes, rather);
 
-  test("the cluster stays writable after losing a minority, and restarted nodes catch up", async () => {
+  variant("the cluster stays writable after losing a minority, and restarted nodes catch up", async () => {
     const { cluster } = shared;
     await fill(await cluster.leader());
     const follower = await cluster.follower();
@@ -196,39 +196,42 @@ describe("recovering a quorum with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("in a peers.json recovery, a node with unacknowledged writes saves a copy and follows the new leader", async () => {
-    const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
-    const deposed = await cluster.leader();
-    await write(deposed, table);
-    await expectSame(cluster, ["n1", "n2", "n3"]);
-    const others = await cluster.followers();
-    for (const node of others) node.pause();
-    const tail = Array.from({ length: 30 }, async (_, at) => {
-      await later(10 * at);
-      await execute(deposed, ["INSERT INTO foo(name) VALUES('never acknowledged')"]).catch(() => null);
-    });
-    await later(350);
-    await cluster.end();
-    await Promise.all(tail);
-    await Promise.all(others.map((node) => node.start()));
-    const newest = await cluster.leader();
-    await write(newest, insert);
-    await cluster.end();
-    const survivors = [deposed, newest];
-    for (const node of survivors) recover(node, survivors);
-    // A node that discards its data must not take that for a reason to restore.
-    const restoring = [`-restore-from=file://${join(deposed.dir, "no-replica")}`];
-    await Promise.all(survivors.map((node) => node.start(restoring)));
-    await eventually(async () => expect(await numberOf(deposed, count, "?level=linearizable")).toBe(1));
-    await write(deposed, insert);
-    await expectSame(cluster, survivors.map(({ id }) => id).sort());
-    const copies = readdirSync(deposed.dir).filter((name) => name.startsWith("before-recovery"));
-    const saved = new DatabaseSync(join(deposed.dir, ...copies));
-    expect(saved.prepare("SELECT DISTINCT name FROM foo").all()).toEqual([{ name: "never acknowledged" }]);
-    saved.close();
-  });
+  variant(
+    "in a peers.json recovery, a node with unacknowledged writes saves a copy and follows the new leader",
+    async () => {
+      const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
+      const deposed = await cluster.leader();
+      await write(deposed, table);
+      await expectSame(cluster, ["n1", "n2", "n3"]);
+      const others = await cluster.followers();
+      for (const node of others) node.pause();
+      const tail = Array.from({ length: 30 }, async (_, at) => {
+        await later(10 * at);
+        await execute(deposed, ["INSERT INTO foo(name) VALUES('never acknowledged')"]).catch(() => null);
+      });
+      await later(350);
+      await cluster.end();
+      await Promise.all(tail);
+      await Promise.all(others.map((node) => node.start()));
+      const newest = await cluster.leader();
+      await write(newest, insert);
+      await cluster.end();
+      const survivors = [deposed, newest];
+      for (const node of survivors) recover(node, survivors);
+      // A node that discards its data must not take that for a reason to restore.
+      const restoring = [`-restore-from=file://${join(deposed.dir, "no-replica")}`];
+      await Promise.all(survivors.map((node) => node.start(restoring)));
+      await eventually(async () => expect(await numberOf(deposed, count, "?level=linearizable")).toBe(1));
+      await write(deposed, insert);
+      await expectSame(cluster, survivors.map(({ id }) => id).sort());
+      const copies = readdirSync(deposed.dir).filter((name) => name.startsWith("before-recovery"));
+      const saved = new DatabaseSync(join(deposed.dir, ...copies));
+      expect(saved.prepare("SELECT DISTINCT name FROM foo").all()).toEqual([{ name: "never acknowledged" }]);
+      saved.close();
+    },
+  );
 
-  test("a change stream gets a reset event after each peers.json recovery, even with the same members", async () => {
+  variant("a change stream gets a reset event after each peers.json recovery, even with the same members", async () => {
     const node = (await startCluster(["bun"])).node(1);
     await write(node, table);
     /** Returns the first event of a stream that resumes after `id`. */
@@ -310,7 +313,7 @@ describe("recovering a quorum with raft/peers.json", () => {
 });
 
 describe("upgrading", () => {
-  test("a rolling restart under load fails no request to a running node", async () => {
+  variant("a rolling restart under load fails no request to a running node", async () => {
     const cluster = await startCluster(threeNodes, longRaftTimeouts);
     await write(await cluster.leader(), table, insert);
     const open = new Set(cluster.nodes);

@@ -15,6 +15,7 @@ import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
 import { anyRuntime } from "../../support/tier.ts";
+import { firstInCi } from "../../support/variants.ts";
 import { ChangeFollower } from "./change-follower.ts";
 
 /** A client that sends each request to another node. */
@@ -114,10 +115,12 @@ test("a transaction's requests can go to any node, and a repeated COMMIT applies
   expect(await onStream("SELECT amount FROM payment")).toContain("STREAM_EXPIRED");
 });
 
-test.each([
-  ["has crashed", (node: MemberProcess) => node.kill()],
-  ["can't be reached", async (node: MemberProcess) => node.pause()],
-])("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
+test.each(
+  firstInCi([
+    ["has crashed", (node: MemberProcess) => node.kill()],
+    ["can't be reached", async (node: MemberProcess) => node.pause()],
+  ]),
+)("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
   const limits = ["-tx-idle-max=1h", "-tx-lock-max=1h", "-tx-wait-max=2h"];
   const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...limits]);
   const leader = await cluster.leader();

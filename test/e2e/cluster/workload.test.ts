@@ -6,6 +6,7 @@ import type { ActivityRow } from "../../../src/core/service/mod.ts";
 import { ask, eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 import { blockWith, ProductionCluster, quoted } from "./production-cluster.ts";
 
 const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
@@ -67,7 +68,7 @@ test("runbook: a missing index is found, and runaways on the writer and a reader
   await endRunaways(site);
 });
 
-test("each member checks the credentials itself, and one that refuses or hangs is named", async () => {
+variant("each member checks the credentials itself, and one that refuses or hangs is named", async () => {
   const cluster = await idleCluster(["bun", "bun"], longRaftTimeouts);
   const guarded = cluster.node(1);
   const open = cluster.node(2);

@@ -18,8 +18,10 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
   describeSizes(database, runtimes, (sweep) => {
     // CI goes through the leader for the default database, and through the follower for the named one.
     const ownRoles: readonly Role[] = isFullTier ? roles : [database === null ? "leader" : "follower"];
-    fileLoads(sweep, ownRoles);
-    for (const role of ownRoles) downloads(sweep, role);
+    // CI tries compression and loads of text only on the longer way, through the follower.
+    const hasAllFormats = database !== null || isFullTier;
+    fileLoads(sweep, ownRoles, hasAllFormats ? ["sqlite", "sqlite.gz"] : ["sqlite"]);
+    for (const role of ownRoles) downloads(sweep, role, hasAllFormats);
     // These move the whole file, whichever database has the table, so CI runs them only once.
     if (database === null || isFullTier) {
       backups(sweep);
@@ -27,13 +29,13 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
       snapshotTransfer(sweep);
     }
     if (database !== null) copyAndErasure(sweep, ownRoles);
-    textLoads(sweep, ownRoles);
+    if (hasAllFormats) textLoads(sweep, ownRoles);
   });
 }
 
-function fileLoads(sweep: Sweep, ownRoles: readonly Role[]): void {
+function fileLoads(sweep: Sweep, ownRoles: readonly Role[], formats: readonly ("sqlite" | "sqlite.gz")[]): void {
   for (const role of ownRoles)
-    for (const format of ["sqlite", "sqlite.gz"] as const)
+    for (const format of formats)
       sweep.stream(`a large ${format} file is loaded through the ${role}`, async () => {
         const { cluster, table } = sweep;
         await cluster.clear();
@@ -42,8 +44,15 @@ function fileLoads(sweep: Sweep, ownRoles: readonly Role[]): void {
       });
 }
 
-function downloads(sweep: Sweep, role: Role): void {
-  for (const parameters of ["fmt=binary", "fmt=delete", "vacuum", "compress", "noleader", "fmt=sql"])
+function downloads(sweep: Sweep, role: Role, compresses: boolean): void {
+  for (const parameters of [
+    "fmt=binary",
+    "fmt=delete",
+    "vacuum",
+    ...(compresses ? ["compress"] : []),
+    "noleader",
+    "fmt=sql",
+  ])
     sweep.stream(`a large backup with ${parameters} from the ${role} is complete`, async () => {
       const { cluster, table } = sweep;
       const body = await cluster.get(cluster[role], "backup", parameters);

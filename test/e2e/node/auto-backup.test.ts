@@ -73,7 +73,7 @@ test("-auto-backup doesn't upload an unchanged database again, even after a rest
   expect(readFileSync(join(dir, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
 });
 
-test("a stale copy of a data directory overwrites no backup until it is recovered with peers.json", async () => {
+variant("a stale copy of a data directory overwrites no backup until it is recovered with peers.json", async () => {
   const { file, dir } = dirPlan();
   const tempDir = workspace();
   const [data, copy] = [join(tempDir, "data"), join(tempDir, "copy")];

@@ -58,7 +58,7 @@ test.each(runtimesFor("node"))(
   },
 );
 
-test("-auto-restore picks the newest timestamped backup if timestamp is set or no plain backup exists", async () => {
+variant("-auto-restore picks the newest timestamped backup if timestamp is set or no plain backup exists", async () => {
   const older = fileOf("CREATE TABLE old (a)");
   const files = { "20250101000000_db": older, "20260101000000_db": backup, "20270101000000_other": older };
   for (const flags of [restoring(files), restoring({ ...files, db: older }, { timestamp: true })]) {
@@ -67,7 +67,7 @@ test("-auto-restore picks the newest timestamped backup if timestamp is set or n
   }
 });
 
-test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
+variant("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
   const damaged = backup.slice();
   damaged.fill(7, 8192, 20_000);
   const packed = gzipSync(backup);

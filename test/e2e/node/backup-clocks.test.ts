@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { firstInCi, variant } from "../../support/variants.ts";
+import { firstInCi, noneInCi, variant } from "../../support/variants.ts";
 import { WrongClock } from "../../support/wrong-clock.ts";
 import { restore } from "./restore-command.ts";
 
@@ -68,10 +68,12 @@ test.each(firstInCi([4 * dayMs, -4 * dayMs]))(
   },
 );
 
-test.each([
-  ["running", { status: 0, stderr: expect.not.stringContaining("warning") }, "has jumped ahead by 5s"],
-  ["frozen", { status: 0, stderr: expect.stringContaining("the clocks disagreed") }, "s behind that of the store"],
-] as const)(
+test.each(
+  firstInCi([
+    ["running", { status: 0, stderr: expect.not.stringContaining("warning") }, "has jumped ahead by 5s"],
+    ["frozen", { status: 0, stderr: expect.stringContaining("the clocks disagreed") }, "s behind that of the store"],
+  ] as const),
+)(
   "a restore by time is right or warned of after a suspension with the wall clock %s",
   async (wallClock, result, logged) => {
     const node = new NodeWithClock();
@@ -124,7 +126,7 @@ variant(
   },
 );
 
-test.each(firstInCi([dayMs, -dayMs]))(
+test.each(noneInCi([dayMs, -dayMs]))(
   "backup retention and restores follow upload order after a node starts with its clock off by %i ms",
   async (errorMs) => {
     const node = new NodeWithClock();

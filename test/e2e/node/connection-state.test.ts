@@ -5,7 +5,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { noneInCi } from "../../support/variants.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
 
 const state = `concat_ws(' ', changes(), total_changes(), last_insert_rowid(), 'a' LIKE 'A',
@@ -131,7 +131,7 @@ const dropAll = [
 ];
 
 test.for(
-  firstInCi([
+  noneInCi([
     ["the default database", ""],
     ["a named database", "/dev/acme"],
   ]),

@@ -9,6 +9,7 @@ import { execute, query } from "../../support/http-calls.ts";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import type { ServerProcess } from "../../support/server-process.ts";
 import { anyRuntime, runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { fileOf, fileWithNull, plants } from "./application-files.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -61,7 +62,7 @@ test("/boot and /db/load accept a valid SQLite file, and warn about features tha
   }
 });
 
-test("a load of a file or of SQL names the unknown functions that its schema calls", async () => {
+variant("a load of a file or of SQL names the unknown functions that its schema calls", async () => {
   const server = await startNode("bun", undefined, ["-extensions", "uuid"]);
   const trigger = (event: string) =>
     `CREATE TABLE t(a, b); CREATE TRIGGER r AFTER ${event} ON t BEGIN SELECT own(1); END`;
@@ -97,7 +98,7 @@ test("a load of a file or of SQL names the unknown functions that its schema cal
     await check("/db/load?db=d0", fileOf(sql, "abs(", "own("), own);
 });
 
-test("a loaded database with a trigger on its FTS5 content table accepts writes, even after a restart", async () => {
+variant("a loaded database with a trigger on its FTS5 content table accepts writes, even after a restart", async () => {
   const dir = join(workspace(), "data");
   const file = fileOf(`CREATE TABLE search_content(id INTEGER PRIMARY KEY, body);
     CREATE TRIGGER ai AFTER INSERT ON search_content BEGIN INSERT INTO search(rowid, body) VALUES(new.id, new.body); END;

@@ -75,11 +75,11 @@ describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
     expect(run("compose")).toBe("3 services have formed a cluster\n");
   });
 
-  test("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
+  variant("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
     expect(run("kubernetes")).toMatch(/^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/);
   });
 
-  test("a Kubernetes pod starts without its node while the runbook's ConfigMap lists it", () => {
+  variant("a Kubernetes pod starts without its node while the runbook's ConfigMap lists it", () => {
     expect(run("held")).toBe("a listed node has stayed stopped\n");
   });
 

@@ -8,7 +8,7 @@ import { eventually, startCluster, threeNodes, write } from "../../support/clust
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { anyRuntime, runtimesFor } from "../../support/tier.ts";
-import { firstInCi, variant } from "../../support/variants.ts";
+import { noneInCi, variant } from "../../support/variants.ts";
 import { StoreServices } from "../runtimes/store-servers.ts";
 import { filesOf, restoreDir } from "./replica-directory.ts";
 import { restore } from "./restore-command.ts";
@@ -75,39 +75,42 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     },
   );
 
-  test("restoring an encrypted backup fails without the right key, and a restored node restarts without it", async () => {
-    const { key, backups } = await backedUp("bun");
-    const cases = [
-      ["", /the backup is encrypted: pass its private key with -(backup-)?identity FILE/],
-      [newKey().identity, /is encrypted for other keys than those in /],
-      [key.recipients, /line 1: expected a private key .*, found a public key/],
-      ["/none", /open \/none: no such file/],
-    ] as const;
-    const output = join(workspace(), "out.db");
-    for (const [path, message] of cases) {
-      const ended = restore("bun", "-identity", path, "-o", output, backups.url);
-      expect(ended).toMatchObject({ status: 1, stderr: expect.stringMatching(message) });
-    }
-    expect(existsSync(output)).toBe(false);
-    expect(restore("bun", "-list", backups.url).stdout).toContain("0000000000000002");
-    for (const source of [`-restore-from=${backups.url}`, `-auto-restore=${backups.plan}`]) {
-      const dir = join(workspace(), "data");
-      for (const [path, message] of cases.slice(0, 2)) {
-        const server = await ServerProcess.launch({
-          runtime: "bun",
-          dir,
-          flags: [source, `-backup-identity=${path}`],
-        });
-        expect(await server.ended).toBe(1);
-        expect(server.output).toMatch(message);
+  variant(
+    "restoring an encrypted backup fails without the right key, and a restored node restarts without it",
+    async () => {
+      const { key, backups } = await backedUp("bun");
+      const cases = [
+        ["", /the backup is encrypted: pass its private key with -(backup-)?identity FILE/],
+        [newKey().identity, /is encrypted for other keys than those in /],
+        [key.recipients, /line 1: expected a private key .*, found a public key/],
+        ["/none", /open \/none: no such file/],
+      ] as const;
+      const output = join(workspace(), "out.db");
+      for (const [path, message] of cases) {
+        const ended = restore("bun", "-identity", path, "-o", output, backups.url);
+        expect(ended).toMatchObject({ status: 1, stderr: expect.stringMatching(message) });
       }
-      for (const path of [key.identity, "/none"]) {
-        const server = await startNode("bun", dir, [source, "-backup-identity", path]);
-        expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
-        await server.end("SIGTERM");
+      expect(existsSync(output)).toBe(false);
+      expect(restore("bun", "-list", backups.url).stdout).toContain("0000000000000002");
+      for (const source of [`-restore-from=${backups.url}`, `-auto-restore=${backups.plan}`]) {
+        const dir = join(workspace(), "data");
+        for (const [path, message] of cases.slice(0, 2)) {
+          const server = await ServerProcess.launch({
+            runtime: "bun",
+            dir,
+            flags: [source, `-backup-identity=${path}`],
+          });
+          expect(await server.ended).toBe(1);
+          expect(server.output).toMatch(message);
+        }
+        for (const path of [key.identity, "/none"]) {
+          const server = await startNode("bun", dir, [source, "-backup-identity", path]);
+          expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
+          await server.end("SIGTERM");
+        }
       }
-    }
-  });
+    },
+  );
 
   variant("repeated -identity and -backup-identity flags use the keys from all of their files", async () => {
     const [{ key, backups }, other] = [await backedUp("bun"), newKey()];
@@ -120,21 +123,24 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
   });
 
-  test("adding a backup recipient uploads backups that its key can restore, even if the database is idle", async () => {
-    const [old, next, backups, data] = [newKey(), newKey(), newBackups(), join(workspace(), "data")];
-    writeFileSync(next.recipients, readFileSync(old.recipients), { flag: "a" });
-    const verify = ({ identity }: typeof old) =>
-      [backups.url, backups.plan].map((source) => restore("bun", "-identity", identity, "-verify", source).status);
-    const codes = [];
-    for (const flags of [[], old.flags, next.flags]) {
-      const server = await startNode("bun", data, [...backups.flags, ...flags]);
-      if (flags.length === 0) await post(server.url, "/db/execute", [create]);
-      await uploaded(server);
-      await server.end("SIGTERM");
-      codes.push([...verify(old), ...verify(next)].join(""));
-    }
-    expect(codes).toEqual(["0000", "0011", "0000"]);
-  });
+  variant(
+    "adding a backup recipient uploads backups that its key can restore, even if the database is idle",
+    async () => {
+      const [old, next, backups, data] = [newKey(), newKey(), newBackups(), join(workspace(), "data")];
+      writeFileSync(next.recipients, readFileSync(old.recipients), { flag: "a" });
+      const verify = ({ identity }: typeof old) =>
+        [backups.url, backups.plan].map((source) => restore("bun", "-identity", identity, "-verify", source).status);
+      const codes = [];
+      for (const flags of [[], old.flags, next.flags]) {
+        const server = await startNode("bun", data, [...backups.flags, ...flags]);
+        if (flags.length === 0) await post(server.url, "/db/execute", [create]);
+        await uploaded(server);
+        await server.end("SIGTERM");
+        codes.push([...verify(old), ...verify(next)].join(""));
+      }
+      expect(codes).toEqual(["0000", "0011", "0000"]);
+    },
+  );
 
   test("a node without -backup-recipients refuses to continue encrypted backups in plaintext", async () => {
     const { backups, data } = await backedUp("bun");
@@ -177,7 +183,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(second.server.output).not.toContain("shipping the whole database");
   });
 
-  test.for(firstInCi(["s3", "gcs", "ssh"] as const))(
+  test.for(noneInCi(["s3", "gcs", "ssh"] as const))(
     "a large encrypted backup is uploaded to %s and restored from there",
     async (type, context) => {
       const services = new StoreServices();

@@ -47,12 +47,14 @@ test.each(firstInCi(["log/0000000000000001.log", "db.sqlite", "hard-state"]))(
   (path) => expectStop(path, 300),
 );
 
-test.each([
-  [".", 0],
-  [".", 300],
-  ["log", 300],
-  ["db.sqlite", 0],
-])("a node whose path %j is swapped for a copy after %i writes stops, and the copy opens", async (path, rows) => {
+test.each(
+  firstInCi([
+    [".", 0],
+    [".", 300],
+    ["log", 300],
+    ["db.sqlite", 0],
+  ]),
+)("a node whose path %j is swapped for a copy after %i writes stops, and the copy opens", async (path, rows) => {
   const { dir, node } = await nodeWithTable();
   for (let row = 0; row < rows; row++) await insert(node, 1);
   const original = join(dir, path);

@@ -6,6 +6,7 @@ import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { attributesOf, type Export, startCollector } from "./otlp-collector.ts";
 
 const timeoutMs = (time: number): unknown => vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", `${time}`);
@@ -66,7 +67,7 @@ describe.each(runtimesFor("deno"))("OTLP metrics export on %s", (runtime) => {
     expect(metrics.get("quolite_log_sync_duration_seconds")?.unit).toBe("s");
   });
 
-  test("the OTLP exporter supports TLS with a CA, with a client certificate, and without verification", async () => {
+  variant("the OTLP exporter supports TLS with a CA, with a client certificate, and without verification", async () => {
     const pair = { cert_chain: readFileSync(pem("node")), private_key: readFileSync(pem("node-key")) };
     const authority = readFileSync(pem("authority"));
     const demanding = await startCollector(ServerCredentials.createSsl(authority, [pair], true));

@@ -7,6 +7,7 @@ import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
+import { variant } from "../../support/variants.ts";
 import { SshServers } from "../runtimes/ssh-servers.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
 import { filesOf, restoreDir } from "./replica-directory.ts";
@@ -84,42 +85,45 @@ describe("continuous backups to S3", () => {
   }, 300_000);
   afterAll(() => services.close());
 
-  test("scheduled backups and replicas use S3 server-side encryption, also for multipart uploads", async ({ skip }) => {
-    if (s3 === null) return skip("no S3 server");
-    const [endpoint, bucket] = [s3.url, "backups"];
-    vi.stubEnv("AWS_ACCESS_KEY_ID", s3.keys.accessKeyId);
-    vi.stubEnv("AWS_SECRET_ACCESS_KEY", s3.keys.secretAccessKey);
-    const sub = { endpoint, bucket, path: "sse/db", sse: "aws:kms", sse_kms_key_id: "alias/backups" };
-    const file = join(workspace(), "backup.json");
-    writeFileSync(file, JSON.stringify({ type: "s3", interval: "200ms", sub }));
-    const replica = `s3://${bucket}/sse/replica?endpoint=${endpoint}&sse=AES256`;
-    const server = await startNode("bun", undefined, ["-auto-backup", file, "-replicate", replica]);
-    await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(10000000) AS a"]);
-    const authorization = `AWS4-HMAC-SHA256 Credential=${s3.keys.accessKeyId}/20260101/us-east-1/s3/aws4_request`;
-    const headersOf = async (key: string): Promise<object> => {
-      const { headers } = await fetch(`${endpoint}/${bucket}/sse/${key}`, {
-        method: "HEAD",
-        headers: { authorization },
+  variant(
+    "scheduled backups and replicas use S3 server-side encryption, also for multipart uploads",
+    async ({ skip }) => {
+      if (s3 === null) return skip("no S3 server");
+      const [endpoint, bucket] = [s3.url, "backups"];
+      vi.stubEnv("AWS_ACCESS_KEY_ID", s3.keys.accessKeyId);
+      vi.stubEnv("AWS_SECRET_ACCESS_KEY", s3.keys.secretAccessKey);
+      const sub = { endpoint, bucket, path: "sse/db", sse: "aws:kms", sse_kms_key_id: "alias/backups" };
+      const file = join(workspace(), "backup.json");
+      writeFileSync(file, JSON.stringify({ type: "s3", interval: "200ms", sub }));
+      const replica = `s3://${bucket}/sse/replica?endpoint=${endpoint}&sse=AES256`;
+      const server = await startNode("bun", undefined, ["-auto-backup", file, "-replicate", replica]);
+      await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(10000000) AS a"]);
+      const authorization = `AWS4-HMAC-SHA256 Credential=${s3.keys.accessKeyId}/20260101/us-east-1/s3/aws4_request`;
+      const headersOf = async (key: string): Promise<object> => {
+        const { headers } = await fetch(`${endpoint}/${bucket}/sse/${key}`, {
+          method: "HEAD",
+          headers: { authorization },
+        });
+        return Object.fromEntries(headers);
+      };
+      const [sse, etag] = ["x-amz-server-side-encryption", expect.stringMatching(/-2"$/)];
+      await eventually(async () => {
+        expect(await headersOf("db")).toMatchObject({
+          etag,
+          [sse]: "aws:kms",
+          [`${sse}-aws-kms-key-id`]: "alias/backups",
+        });
+        const snapshot = "replica/0009/0000000000000001-0000000000000001.ltx";
+        expect(await headersOf(snapshot)).toMatchObject({ etag, [sse]: "AES256" });
       });
-      return Object.fromEntries(headers);
-    };
-    const [sse, etag] = ["x-amz-server-side-encryption", expect.stringMatching(/-2"$/)];
-    await eventually(async () => {
-      expect(await headersOf("db")).toMatchObject({
-        etag,
-        [sse]: "aws:kms",
-        [`${sse}-aws-kms-key-id`]: "alias/backups",
-      });
-      const snapshot = "replica/0009/0000000000000001-0000000000000001.ltx";
-      expect(await headersOf(snapshot)).toMatchObject({ etag, [sse]: "AES256" });
-    });
-    expect(await headersOf("replica/quolite-cluster")).toMatchObject({ [sse]: "AES256" });
-    for (const source of [file, replica])
-      expect(restore("node", "-verify", source)).toMatchObject({
-        status: 0,
-        stdout: expect.stringMatching(/age \d+s/),
-      });
-  });
+      expect(await headersOf("replica/quolite-cluster")).toMatchObject({ [sse]: "AES256" });
+      for (const source of [file, replica])
+        expect(restore("node", "-verify", source)).toMatchObject({
+          status: 0,
+          stdout: expect.stringMatching(/age \d+s/),
+        });
+    },
+  );
 
   test("-replicate ships changes to S3 in the layout and with the timestamps that Litestream expects", async ({
     skip,

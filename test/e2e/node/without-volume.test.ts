@@ -63,13 +63,16 @@ test.each(runtimesFor("deno"))(
   },
 );
 
-test("in an overlapping deployment, the new node ships its writes to the replica once the old node stops", async () => {
-  const { owner, has, flags } = await startOwner();
-  const next = await startNode("bun", undefined, flags);
-  await insert(next, "second-row");
-  expect(await Promise.all([next.end("SIGTERM"), owner.end("SIGTERM")])).toEqual([0, 0]);
-  expect(has("second-row")).toBe(true);
-});
+variant(
+  "in an overlapping deployment, the new node ships its writes to the replica once the old node stops",
+  async () => {
+    const { owner, has, flags } = await startOwner();
+    const next = await startNode("bun", undefined, flags);
+    await insert(next, "second-row");
+    expect(await Promise.all([next.end("SIGTERM"), owner.end("SIGTERM")])).toEqual([0, 0]);
+    expect(has("second-row")).toBe(true);
+  },
+);
 
 variant(
   "in an overlapping deployment, a new node without writes restores the old node's last ones before it continues",
@@ -138,19 +141,22 @@ test("-replicate-stop-timeout ends a stopping node's attempts to ship", async ()
   expect(await ended).toBe(1);
 });
 
-test("a second node can't ship to a replica whose owner is running, and exits with 1 if it has unshipped writes", async () => {
-  const { owner, has, flags } = await startOwner();
-  const [reader, drill] = await Promise.all([startNode("bun", undefined, flags), startNode("bun", undefined, flags)]);
-  await insert(drill, "drill-row");
-  await eventually(async () => expect((await statusOf(drill)).error).toContain("is still running"));
-  expect(await metricsOf(drill)).toMatch(/^quolite_shipping_stopped 1$/m);
-  expect(await metricsOf(owner)).toMatch(/^quolite_shipping_stopped 0$/m);
-  expect(await Promise.all([reader.end("SIGTERM"), drill.end("SIGTERM")])).toEqual([0, 1]);
-  expect(drill.output).toMatch(/lacks the changes since .*, and this node stops/);
-  await insert(owner, "owner-row");
-  await shipped(owner);
-  expect([has("owner-row"), has("drill-row")]).toEqual([true, false]);
-});
+variant(
+  "a second node can't ship to a replica whose owner is running, and exits with 1 if it has unshipped writes",
+  async () => {
+    const { owner, has, flags } = await startOwner();
+    const [reader, drill] = await Promise.all([startNode("bun", undefined, flags), startNode("bun", undefined, flags)]);
+    await insert(drill, "drill-row");
+    await eventually(async () => expect((await statusOf(drill)).error).toContain("is still running"));
+    expect(await metricsOf(drill)).toMatch(/^quolite_shipping_stopped 1$/m);
+    expect(await metricsOf(owner)).toMatch(/^quolite_shipping_stopped 0$/m);
+    expect(await Promise.all([reader.end("SIGTERM"), drill.end("SIGTERM")])).toEqual([0, 1]);
+    expect(drill.output).toMatch(/lacks the changes since .*, and this node stops/);
+    await insert(owner, "owner-row");
+    await shipped(owner);
+    expect([has("owner-row"), has("drill-row")]).toEqual([true, false]);
+  },
+);
 
 variant(
   "a write through a proxy waits for the successor of the very first node, which had no -restore-from",

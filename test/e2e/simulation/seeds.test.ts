@@ -158,7 +158,7 @@ test.each([
 });
 
 test("generated SQL gets the answers of plain SQLite, and reaches the rare paths", { timeout: 1_800_000 }, async () => {
-  const { failures, reached } = await compareSeeds({ first: 4, count: 18, checksDeterminism: false });
+  const { failures, reached } = await compareSeeds({ first: 4, count: isFullTier ? 18 : 14, checksDeterminism: false });
   expect(failures).toEqual([]);
   const rare = ["main thread writes to the log", "overtaken transaction committed", "overtaken transaction conflicted"];
   const events = [

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { rowsOf } from "../../support/embedded-fleet.ts";
 import { open } from "../../support/this-runtime.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const patient = { timeout: 30_000 };
@@ -59,10 +60,12 @@ test.each([
   expect(await restoredRows()).toBe("old new");
 });
 
-test.each([
-  ["the backup's", "old new later"],
-  ["this cluster's", "old later"],
-])("a node that is behind its backup resumes uploads after the steps to keep %s data", async (whose, rows) => {
+test.each(
+  firstInCi([
+    ["the backup's", "old new later"],
+    ["this cluster's", "old later"],
+  ]),
+)("a node that is behind its backup resumes uploads after the steps to keep %s data", async (whose, rows) => {
   const { path, url, start, restoredRows, filesOf } = await backedUp();
   const behind = await start("image");
   const error = expect.stringMatching(

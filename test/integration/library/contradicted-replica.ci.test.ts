@@ -7,6 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { freePort } from "../../support/free-port.ts";
 import { open } from "../../support/this-runtime.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 const all = "SELECT group_concat(x, ' ') AS xs FROM t";
@@ -76,12 +77,14 @@ test("calls, live queries, change streams and the HTTP API outlive the replaceme
   expectKept();
 });
 
-test.for([
-  ["the same term and fewer entries", 1, []],
-  ["the same term and index", 1, ["a", "b"]],
-  ["the same term and more entries", 1, ["a", "b", "c"]],
-  ["an earlier term", 2, ["a"]],
-] as const)("a replica becomes equal to a hub with %s", async ([, restarts, rows]) => {
+test.for(
+  firstInCi([
+    ["the same term and fewer entries", 1, []],
+    ["the same term and index", 1, ["a", "b"]],
+    ["the same term and more entries", 1, ["a", "b", "c"]],
+    ["an earlier term", 2, ["a"]],
+  ] as const),
+)("a replica becomes equal to a hub with %s", async ([, restarts, rows]) => {
   const { replica, startReplica, restoreHub, expectKept } = await afterLoss(restarts);
   await replica.close();
   await insert(await restoreHub(), rows);

@@ -6,7 +6,7 @@ import { FileError } from "../../../src/core/ports/mod.ts";
 import { encodeSlot, SlotKind } from "../../../src/core/storage/log/mod.ts";
 import { administer, allRows, EmbeddedFleet, freeAddress, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { ports } from "../../support/this-runtime.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const ballastBytes = 1_000_000;
@@ -76,7 +76,7 @@ test("a guest whose read meets a bad page goes on, with its live queries", async
   await expect.poll(async () => (await live.next()).value, { timeout: 30_000 }).toEqual([{ xs: "old new" }]);
 });
 
-test("a replica whose next entry changes a bad page goes on", async () => {
+variant("a replica whose next entry changes a bad page goes on", async () => {
   const { hub, start, spoil } = await setUp("replica");
   spoil("db.sqlite", 5000, 5010);
   const till = await start();
@@ -114,7 +114,7 @@ test("a voter keeps its damaged data, whatever its flags say", async () => {
   expect(existsSync(path("damaged"))).toBe(false);
 });
 
-test("a voter leaves alone what its operator has put into a directory named damaged", async () => {
+variant("a voter leaves alone what its operator has put into a directory named damaged", async () => {
   const { fleet, hub, start, path } = await setUp("voter");
   fleet.copy("till", "saved");
   fleet.copy("saved", "till/damaged");
@@ -144,7 +144,7 @@ test("an erasure deletes the copy that a member has kept", async () => {
   expect(existsSync(path("replaced.sqlite"))).toBe(false);
 });
 
-test("a contradicted guest catches up although its disk fills while it saves the old copy", async () => {
+variant("a contradicted guest catches up although its disk fills while it saves the old copy", async () => {
   const { fleet, hub, hubOptions, path } = await setUp("guest");
   const { files } = ports;
   const open = files.open.bind(files);

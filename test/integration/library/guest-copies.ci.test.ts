@@ -17,7 +17,7 @@ import {
 } from "../../support/embedded-fleet.ts";
 import { linkOf } from "../../support/slow-link.ts";
 import { openWith } from "../../support/this-runtime.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const ballastBytes = 1_000_000;
@@ -68,28 +68,31 @@ test.for(firstInCi(Object.entries(restores)))(
   },
 );
 
-test("a wiped hub leaves the copy alone until a new token arrives, and the restart waits for a lingering thread", async () => {
-  const { fleet, hub } = await EmbeddedFleet.start();
-  let lingerMs = 3_000;
-  const lingering = await openWith(({ workers }) => ({
-    workers: {
-      start: (role, data, events) =>
-        workers.start(role, data, { ...events, exit: (error) => void setTimeout(events.exit, lingerMs, error) }),
-    },
-  }));
-  const guest = await fleet.guest("till", {}, lingering);
-  await hub.close();
-  const wiped = await fleet.hub("wiped");
-  await reports(guest, "doesn't know the token");
-  expect(await rowsOf(guest)).toBe("old");
-  await expect(fleet.guest("empty")).rejects.toThrow("doesn't know the token");
-  await wiped.exec("CREATE TABLE t AS SELECT 'new' AS x");
-  await fleet.token(wiped, "till");
-  await shows(guest, "new");
-  lingerMs = 0;
-});
+variant(
+  "a wiped hub leaves the copy alone until a new token arrives, and the restart waits for a lingering thread",
+  async () => {
+    const { fleet, hub } = await EmbeddedFleet.start();
+    let lingerMs = 3_000;
+    const lingering = await openWith(({ workers }) => ({
+      workers: {
+        start: (role, data, events) =>
+          workers.start(role, data, { ...events, exit: (error) => void setTimeout(events.exit, lingerMs, error) }),
+      },
+    }));
+    const guest = await fleet.guest("till", {}, lingering);
+    await hub.close();
+    const wiped = await fleet.hub("wiped");
+    await reports(guest, "doesn't know the token");
+    expect(await rowsOf(guest)).toBe("old");
+    await expect(fleet.guest("empty")).rejects.toThrow("doesn't know the token");
+    await wiped.exec("CREATE TABLE t AS SELECT 'new' AS x");
+    await fleet.token(wiped, "till");
+    await shows(guest, "new");
+    lingerMs = 0;
+  },
+);
 
-test("guests that are connected, away or copying follow bulk changes and a new cluster key", async () => {
+variant("guests that are connected, away or copying follow bulk changes and a new cluster key", async () => {
   const { fleet, hub } = await EmbeddedFleet.start();
   await hub.execute(addBallast);
   const backup = await administer(hub, "/db/backup");
@@ -168,7 +171,7 @@ test("the first write after open waits for the handshakes of a slow link, but no
   expect(await rowsOf(guest)).toBe("old first");
 });
 
-test("an outbound-only member becomes a guest without a new copy, and so does its clone", async () => {
+variant("an outbound-only member becomes a guest without a new copy, and so does its clone", async () => {
   const raftAddr = await freeAddress();
   const { fleet, hub } = await EmbeddedFleet.start({ raftAddr });
   await hub.execute(addBallast);

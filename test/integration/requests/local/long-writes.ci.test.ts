@@ -9,6 +9,7 @@ import { adminSecret, keyFile } from "../../../support/fixed-key.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { workspace } from "../../../support/node-fixture.ts";
 import { open } from "../../../support/this-runtime.ts";
+import { firstInCi, variant } from "../../../support/variants.ts";
 
 const series = (rows: number) => `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${rows})`;
 /** Outlasts the 250 ms after which the node notices that others wait. */
@@ -137,7 +138,7 @@ test("a rename waits for the database's long write, and sign-ups don't", async (
   ]);
 });
 
-test("a lower quota applies only after the running long write", async () => {
+variant("a lower quota applies only after the running long write", async () => {
   const node = await watched();
   const { db } = node;
   await tenantOf(db, 100);
@@ -147,21 +148,24 @@ test("a lower quota applies only after the running long write", async () => {
   await lowered;
 });
 
-test.for(["?db=acme", ""])("a load replaces the result of the running long write (/db/load%s)", async (query) => {
-  const node = await watched();
-  const { db } = node;
-  const acme = await tenantOf(db, 1);
-  const file = await backupOf(db, query);
-  const write = await heldWrite(node);
-  const loaded = load(db, file, query);
-  // A load keeps this state from the check of its file until it has had its turn.
-  await node.shows({ state: "committing", holds_lock: false });
-  await db.databases.create("neighbour");
-  await node.shows({ db: "acme", state: "aside" });
-  expect(await write.finish()).toBe(updated(1));
-  await loaded;
-  expect(await sumIn(acme)).toBe(0);
-});
+test.for(firstInCi(["?db=acme", ""]))(
+  "a load replaces the result of the running long write (/db/load%s)",
+  async (query) => {
+    const node = await watched();
+    const { db } = node;
+    const acme = await tenantOf(db, 1);
+    const file = await backupOf(db, query);
+    const write = await heldWrite(node);
+    const loaded = load(db, file, query);
+    // A load keeps this state from the check of its file until it has had its turn.
+    await node.shows({ state: "committing", holds_lock: false });
+    await db.databases.create("neighbour");
+    await node.shows({ db: "acme", state: "aside" });
+    expect(await write.finish()).toBe(updated(1));
+    await loaded;
+    expect(await sumIn(acme)).toBe(0);
+  },
+);
 
 test("a drop waits for a long write, but ends one that outlasts most of its timeout", async () => {
   const node = await watched();
@@ -191,7 +195,7 @@ test("a rename waits for a transaction that commits in pieces", async () => {
   expect(await sumIn(db.database("renamed"))).toBe(2 * manyRows);
 });
 
-test("repeated commits in pieces and simultaneous loads keep the file within three times the data", async () => {
+variant("repeated commits in pieces and simultaneous loads keep the file within three times the data", async () => {
   const db = await opened();
   const acme = await tenantOf(db, manyRows);
   const pageCount = async () => Number((await db.query("PRAGMA page_count"))[0]?.page_count);
