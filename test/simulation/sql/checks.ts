@@ -61,7 +61,13 @@ async function checkDump(world: World, { database }: Step, rng: Rng): Promise<vo
   await cluster.fetch(rng, "/databases/copy", { method: "DELETE" });
 }
 
-type Values = Readonly<Record<string, SqlValue | { readonly blob: string }>>;
+/** A number with a decimal point. JavaScript would take `2.0` for an integer. */
+class Real extends Number {}
+
+const keepingReals = (_: string, value: unknown, { source = "" } = {}): unknown =>
+  typeof value === "number" && source.includes(".") ? new Real(value) : value;
+
+type Values = Readonly<Record<string, SqlValue | { readonly blob: string } | Real>>;
 
 interface Change {
   readonly op: "INSERT" | "UPDATE" | "DELETE" | "SCHEMA";
@@ -91,7 +97,7 @@ const eventsIn = (text: string): StreamEvent[] =>
   text
     .split("\n")
     .filter(Boolean)
-    .map((line) => JSON.parse(line));
+    .map((line) => JSON.parse(line, keepingReals));
 
 /** Applies a change as a subscriber would. Each one must fit the rows that the earlier ones have left. */
 function replay(copy: PlainConnection, change: Change): void {
@@ -109,14 +115,17 @@ function replay(copy: PlainConnection, change: Change): void {
   const columns = copy.db.selectValues("SELECT name FROM pragma_table_info(?)", [table]).map(String);
   const hasRowIds = copy.describe(`SELECT rowid FROM ${table}`).error === undefined;
   const names = hasRowIds ? [...columns, "rowid"] : columns;
-  const places = names.map(() => "?");
+  const placesOf = (row: Values) => names.map((name) => (row[name] instanceof Real ? "? + 0.0" : "?"));
   const valuesOf = (row: Values, rowid = 0) =>
     names.map((name) => {
       const value = name === "rowid" ? rowid : (row[name] ?? null);
+      if (value instanceof Real) return Number(value);
       return value instanceof Object && "blob" in value ? new Uint8Array(Buffer.from(value.blob, "base64")) : value;
     });
-  if (before) run(`DELETE FROM ${table} WHERE (${names}) IS (${places})`, valuesOf(before, change.old_row_id));
-  if (after) run(`INSERT OR ABORT INTO ${table}(${names}) VALUES(${places})`, valuesOf(after, change.new_row_id));
+  if (before)
+    run(`DELETE FROM ${table} WHERE (${names}) IS (${placesOf(before)})`, valuesOf(before, change.old_row_id));
+  if (after)
+    run(`INSERT OR ABORT INTO ${table}(${names}) VALUES(${placesOf(after)})`, valuesOf(after, change.new_row_id));
 }
 
 /** Keeps a copy up to date from the change stream. The first call turns recording on, and starts from a backup, as does one after a reset. */

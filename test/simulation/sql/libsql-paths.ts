@@ -89,7 +89,10 @@ async function overtaken(world: World, step: Step, rng: Rng): Promise<void> {
   world.sim.coverage.hit(hasFailed(ended) ? "overtaken transaction conflicted" : "overtaken transaction committed");
   if (isConflict(ended)) return;
   plain.refresh();
-  world.compare([...onSnapshot, ended], plain.runInTransaction([...step.sqls, "COMMIT"]), "an overtaken transaction");
+  const afterRival = plain.runInTransaction([...step.sqls, "COMMIT"]);
+  // SQLite itself can fail a COMMIT, as after the rollback of a new FTS5 table to a savepoint. Then only that error must be the same.
+  const from = hasFailed(ended) ? -1 : 0;
+  world.compare([...onSnapshot, ended].slice(from), afterRival.slice(from), "an overtaken transaction");
 }
 
 /** A write is prepared while the rival holds the write lock, and runs after the rival's commit, which may have changed the schema. */
