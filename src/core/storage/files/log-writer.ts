@@ -251,21 +251,26 @@ export class LogWriter {
   }
 
   /**
-   * After a disk-full error, frees the reserve or a spare segment, then rewrites and syncs everything since the last
-   * sync. Followers may already have these entries, so they can't be withdrawn, and a failed sync may have dropped any
-   * of the bytes. Rethrows `error` if it is another error, or if there is nothing left to free.
+   * After a disk-full error, rewrites and syncs everything since the last sync. Followers may already have these entries, so they can't
+   * be withdrawn, and a failed sync may have dropped any of the bytes.
    */
   #writeAgain(handle: FileHandle, error: unknown): void {
-    const { files, dir } = this.#options;
-    if (!isDiskFull(error) || !freeDiskSpace(files, dir)) throw error;
-    this.#hasTakenReserve = true;
     const unsynced = this.#buffer.subarray(this.#groupStart - this.#bufferStart, this.#used);
-    const write = (): void => {
+    this.#retryWithSpace(error, () => {
       handle.writeAt(unsynced, this.#groupStart);
       handle.dataSync();
-    };
-    withReserve(files, dir, write, freeDiskSpace);
+    });
+  }
+
+  /** Frees the reserve or spare segments until `work` succeeds. Rethrows `error` if the disk is not full, or if there is nothing to free. */
+  #retryWithSpace<T>(error: unknown, work: () => T, keptPath?: string): T {
+    const { files, dir } = this.#options;
+    const free = (): boolean => freeDiskSpace(files, dir, keptPath);
+    if (!isDiskFull(error) || !free()) throw error;
+    this.#hasTakenReserve = true;
+    const result = withReserve(files, dir, work, free);
     noteReserveSpent(files, dir);
+    return result;
   }
 
   /** Makes space for an entry in the buffer, dropping only what is already synced. */
@@ -303,8 +308,12 @@ export class LogWriter {
       files.syncDir(logDir(dir));
       return files.open(path, "write");
     };
-    // Some file systems need free space even to rename a file.
-    this.#handle = withReserve(files, dir, begin);
+    try {
+      this.#handle = begin();
+    } catch (error) {
+      // Some file systems need free space even to rename a file.
+      this.#handle = this.#retryWithSpace(error, begin, spare.path);
+    }
     this.#capacity = spare.sizeBytes;
     const salt = new BigUint64Array(1);
     entropy.fill(new Uint8Array(salt.buffer));

@@ -31,12 +31,12 @@ export function giveUpReserve(files: Files, dir: string): boolean {
 }
 
 /**
- * Deletes the reserve, or else a spare segment. Only the thread that appends to the log may call this. `Spares` notices
- * that a file is gone. Returns false if there is neither. Throws FileError.
+ * Deletes the reserve, or else a spare segment other than `keptPath`. Only the thread that appends to the log may call this.
+ * `Spares` notices that a file is gone. Returns false if there is neither. Throws FileError.
  */
-export function freeDiskSpace(files: Files, dir: string): boolean {
+export function freeDiskSpace(files: Files, dir: string, keptPath?: string): boolean {
   if (giveUpReserve(files, dir)) return true;
-  const numbers = spareNumbersOf(files.list(logDir(dir)));
+  const numbers = spareNumbersOf(files.list(logDir(dir))).filter((number) => sparePath(dir, number) !== keptPath);
   if (numbers.length === 0) return false;
   files.remove(sparePath(dir, Math.max(...numbers)));
   return true;

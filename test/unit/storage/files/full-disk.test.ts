@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { logIndex, Prng } from "../../../../src/core/base/mod.ts";
-import { isDiskFull } from "../../../../src/core/ports/mod.ts";
+import { FileError, isDiskFull } from "../../../../src/core/ports/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { makeReserve } from "../../../../src/core/storage/files/reserve.ts";
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
@@ -139,6 +139,26 @@ describe.each(["at-write", "at-sync"] as const)("a full copy-on-write file syste
     expect(() => disk.write(1)).toThrow("no space left");
   });
 });
+
+test.each(["its reserve", "another spare"])(
+  "the log deletes %s if it lacks the space to rename a spare segment",
+  (freed) => {
+    const disk = new Disk(2 * 1024 * 1024);
+    const { files } = disk;
+    expect(disk.write(1)).toBeNull();
+    disk.tidy();
+    if (freed === "another spare") files.remove(`${dir}/reserve`);
+    const [fullBytes, rename] = [files.usedBytes(), files.rename.bind(files)];
+    files.rename = (from, to) => {
+      if (files.usedBytes() >= fullBytes) throw new FileError("ENOSPC", "no space left on device");
+      rename(from, to);
+    };
+    while (files.usedBytes() >= fullBytes) expect(disk.write(1)).toBeNull();
+    files.roomBytes = files.usedBytes();
+    expect(disk.write(1)).toBe("no room for the log: the disk is full");
+    disk.expectWhole();
+  },
+);
 
 test("a checkpoint and a restart both succeed on a full disk by deleting the file that reserves emergency space", () => {
   const disk = new Disk(2 * 1024 * 1024);
