@@ -15,7 +15,6 @@ import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { firstInCi } from "../../support/variants.ts";
 import { ChangeFollower } from "./change-follower.ts";
 
 /** A client that sends each request to another node. */
@@ -115,12 +114,10 @@ test("a transaction's requests can go to any node, and a repeated COMMIT applies
   expect(await onStream("SELECT amount FROM payment")).toContain("STREAM_EXPIRED");
 });
 
-test.each(
-  firstInCi([
-    ["has crashed", (node: MemberProcess) => node.kill()],
-    ["can't be reached", async (node: MemberProcess) => node.pause()],
-  ]),
-)("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
+test.each([
+  ["has crashed", (node: MemberProcess) => node.kill()],
+  ["can't be reached", async (node: MemberProcess) => node.pause()],
+])("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
   const limits = ["-tx-idle-max=1h", "-tx-lock-max=1h", "-tx-wait-max=2h"];
   const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...limits]);
   const leader = await cluster.leader();
@@ -167,6 +164,28 @@ test("a libSQL script that fails inside its transaction leaves that transaction 
   // The follower's own reader finds that this one stays open.
   await client.send({ type: "execute", stmt: { sql_id: 1 } });
   expect(client.baton).toMatch(/^1\./);
+});
+
+test("a pipeline that has committed after an OR ROLLBACK is not repeated on the next leader", async () => {
+  const cluster = await startCluster([anyRuntime, anyRuntime, anyRuntime]);
+  const leader = await cluster.leader();
+  await write(leader, "CREATE TABLE t(x NOT NULL)");
+  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
+  const sqls = [
+    "BEGIN",
+    "INSERT OR ROLLBACK INTO t VALUES(NULL)",
+    "INSERT INTO t VALUES(1)",
+    `UPDATE t SET x = (${endless}) WHERE (SELECT count(*) FROM t) = 1`,
+  ];
+  const client = new StreamClient((path, init) => fetch(`${leader.url}${path}`, init));
+  const answer = client.send(...sqls.map((sql) => execute(sql))).catch(String);
+  const follower = await cluster.follower();
+  await expect.poll(() => numberOf(follower, "SELECT count(*) FROM t")).toBe(1);
+  leader.pause();
+  const next = await cluster.leader();
+  leader.resume();
+  expect(`${await answer}`).toMatch(/answer is lost|leader/);
+  expect(await numberOf(next, "SELECT count(*) FROM t")).toBe(1);
 });
 
 test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and after a change of the leader", async () => {

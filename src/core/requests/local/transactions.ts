@@ -357,8 +357,10 @@ export class Transactions {
     const reply = await this.#run(stream, work, summary, caller, mayArriveAgain(work, summary), isParallel);
     // A client that disconnected while waiting for the lock never gets the baton, so nobody could continue the transaction.
     if (caller.isClosed(true)) transaction.abort(expired);
-    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && summary.commits === "never";
-    return isUndone && !summary.isPartial ? this.#postponed() : reply;
+    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term);
+    // No keyword shows that a write after a failed `INSERT OR ROLLBACK` commits.
+    const mayHaveCommitted = summary.commits !== "never" || summary.isPartial || transaction.hasCommitted;
+    return isUndone && !mayHaveCommitted ? this.#postponed() : reply;
   }
 
   #watchToken(stream: OpenStream, { authorization }: Caller): void {

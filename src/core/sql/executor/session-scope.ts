@@ -250,7 +250,7 @@ export class SessionScope extends Scope {
 
   /**
    * Nothing may autocommit in a request that can be retried, as a write after a failed `INSERT OR ROLLBACK` would. If the request has had
-   * no effect yet, its node sends it again, as one that is never retried.
+   * no effect yet, this releases the statement and halts, so that its node sends the request again as one that is never retried.
    */
   override refusal(statement: SqlStatement): Failure | null {
     const isOutside = this.#requestOptions.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
