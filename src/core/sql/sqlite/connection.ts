@@ -304,7 +304,7 @@ export class Connection implements NativeConnection {
   }
 
   forgetSchema(): void {
-    this.schema.forget();
+    this.uninterrupted(() => this.schema.forget());
     this.authorizer.innerPrefixes = null;
     // A transaction may have changed statistics that its rollback restores.
     this.authorizer.mayHaveLoaded &&= this.inTransaction;
