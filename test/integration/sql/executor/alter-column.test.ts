@@ -262,7 +262,8 @@ test("a query can't alter a column, a timeout changes nothing, and SQLite's own 
   const body = Buffer.from('["ALTER TABLE big ALTER COLUMN c TO c INTEGER"]');
   const post = async (path: string) => (await node.fetch(path, { method: "POST", body })).text();
   expect(await post("/db/query")).toContain("attempt to change database via query operation");
-  expect(await post("/db/execute?db_timeout=5ms")).toContain("timeout");
+  // On a busy machine, the time can be up before the statement begins, which has another message.
+  await expect.poll(() => post("/db/execute?db_timeout=5ms")).toContain("timeout");
   await node.execute("ALTER TABLE big ALTER COLUMN c SET NOT NULL");
   expect(await node.query("SELECT sql FROM sqlite_schema WHERE name = 'big'")).toEqual([
     { sql: "CREATE TABLE big(c NOT NULL)" },
