@@ -85,7 +85,7 @@ variant("a backup completes while an endless query runs on a node with -readers=
   stop();
 });
 
-variant("a follower aborts a forwarded backup when the leader freezes", async () => {
+test("a follower aborts a forwarded backup when the leader freezes", async () => {
   const [leader, follower] = await filledCluster();
   const body = await beginBackup(follower, "&compress");
   leader.pause();

@@ -245,7 +245,7 @@ describe("access tokens", () => {
     expect((await call(node, "GET /db/tables", undefined, secret)).text).toContain("has expired");
   });
 
-  variant("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
+  test("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
     const node = await follower();
     const [honest, forged] = [await create(node, "honest"), await create(node, "forged")];
     const file = edited(

@@ -67,7 +67,7 @@ variant("-auto-restore picks the newest timestamped backup if timestamp is set o
   }
 });
 
-variant("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
+test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
   const damaged = backup.slice();
   damaged.fill(7, 8192, 20_000);
   const packed = gzipSync(backup);

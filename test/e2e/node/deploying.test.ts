@@ -75,7 +75,7 @@ describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
     expect(run("compose")).toBe("3 services have formed a cluster\n");
   });
 
-  variant("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
+  test("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
     expect(run("kubernetes")).toMatch(/^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/);
   });
 

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { fallenSilent, post, postOf, startNode } from "../../support/node-fixture.ts";
 import { stuckQueries } from "../../support/stuck-statements.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { variant } from "../../support/variants.ts";
 
 const endless = "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r";
 const endlessWrite = `INSERT INTO t ${endless}`;
@@ -127,32 +126,29 @@ test("a stalled write shows in the log, /metrics and /readyz until its client di
   expect(server.output).toContain("the writer is working again after");
 });
 
-variant(
-  "dumping a named database and checking a loaded file time out if its schema has a stuck expression",
-  async () => {
-    const [runtime = "node"] = runtimesFor("node");
-    const { url } = await startNode(runtime);
-    const limitTo = (timeoutMs: number) =>
-      fetch(`${url}/databases/slow`, { method: "PATCH", body: `{"limits": {"timeout_ms": ${timeoutMs}}}` });
-    await fetch(`${url}/databases/slow`, { method: "POST" });
-    const view = `CREATE VIEW v(a) AS ${stuckQueries.instr}`;
-    await post(url, "/db/execute?db=slow", [view, "CREATE VIRTUAL TABLE f USING fts5(a, content=v, content_rowid=a)"]);
-    await limitTo(100);
-    const dump = await fetch(`${url}/db/backup?db=slow&fmt=sql`);
-    expect(`${dump.status} ${await dump.text()}`).toMatch(/^500 .*virtual table "f" took longer than.*timeout_ms/);
+test("dumping a named database and checking a loaded file time out if its schema has a stuck expression", async () => {
+  const [runtime = "node"] = runtimesFor("node");
+  const { url } = await startNode(runtime);
+  const limitTo = (timeoutMs: number) =>
+    fetch(`${url}/databases/slow`, { method: "PATCH", body: `{"limits": {"timeout_ms": ${timeoutMs}}}` });
+  await fetch(`${url}/databases/slow`, { method: "POST" });
+  const view = `CREATE VIEW v(a) AS ${stuckQueries.instr}`;
+  await post(url, "/db/execute?db=slow", [view, "CREATE VIRTUAL TABLE f USING fts5(a, content=v, content_rowid=a)"]);
+  await limitTo(100);
+  const dump = await fetch(`${url}/db/backup?db=slow&fmt=sql`);
+  expect(`${dump.status} ${await dump.text()}`).toMatch(/^500 .*virtual table "f" took longer than.*timeout_ms/);
 
-    await limitTo(30_000);
-    const column = `b AS (${stuckQueries.instr.replace("SELECT ", "").replace("'a'", "a")}) NULL NULL`;
-    const schema = ["CREATE TABLE t(a)", "INSERT INTO t VALUES('a')", `ALTER TABLE t ADD ${column}`];
-    await post(url, "/db/execute?db=slow", schema);
-    await limitTo(100);
-    // SQLite's check computes a generated column only if it is NOT NULL.
-    const body = Buffer.from(await (await fetch(`${url}/db/backup?db=slow`)).arrayBuffer());
-    body.write("NOT  NULL", body.indexOf("NULL NULL"));
-    const response = await fetch(`${url}/db/load?db=slow`, { method: "POST", body });
-    expect(`${response.status} ${await response.text()}`).toMatch(/^400 .*its check did not finish within 5 s/);
-  },
-);
+  await limitTo(30_000);
+  const column = `b AS (${stuckQueries.instr.replace("SELECT ", "").replace("'a'", "a")}) NULL NULL`;
+  const schema = ["CREATE TABLE t(a)", "INSERT INTO t VALUES('a')", `ALTER TABLE t ADD ${column}`];
+  await post(url, "/db/execute?db=slow", schema);
+  await limitTo(100);
+  // SQLite's check computes a generated column only if it is NOT NULL.
+  const body = Buffer.from(await (await fetch(`${url}/db/backup?db=slow`)).arrayBuffer());
+  body.write("NOT  NULL", body.indexOf("NULL NULL"));
+  const response = await fetch(`${url}/db/load?db=slow`, { method: "POST", body });
+  expect(`${response.status} ${await response.text()}`).toMatch(/^400 .*its check did not finish within 5 s/);
+});
 
 test("SIGTERM stops a node cleanly while a statement is stuck in a single function call", async () => {
   const runs = runtimesFor("bun").map(async (runtime) => {
