@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ask, sharedCluster, write } from "../../support/cluster-fixture.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
 type Event = Record<string, unknown>;
@@ -30,7 +31,7 @@ async function follow(url: string): Promise<Event[]> {
 }
 
 describe("the console's HTTP endpoints", () => {
-  const shared = sharedCluster(["node", "bun", "deno"]);
+  const shared = sharedCluster(["node", "bun", "deno"], longRaftTimeouts);
 
   test("/db/tables lists the tables, and estimates the row counts that it can't compute in time", async () => {
     const node = await shared.cluster.follower();

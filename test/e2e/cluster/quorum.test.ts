@@ -312,49 +312,47 @@ describe("recovering a quorum with raft/peers.json", () => {
   });
 });
 
-describe("upgrading", () => {
-  variant("a rolling restart under load fails no request to a running node", async () => {
-    const cluster = await startCluster(threeNodes, longRaftTimeouts);
-    await write(await cluster.leader(), table, insert);
-    const open = new Set(cluster.nodes);
-    const faults: string[] = [];
-    let isOver = false;
-    let written = 1;
-    let slowestMs = 0;
-    const client = async (): Promise<void> => {
-      for (let turn = 0; !isOver; turn++) {
-        const nodes = [...open];
-        const node = nodes[turn % nodes.length];
-        if (node === undefined) return;
-        const startedMs = performance.now();
-        try {
-          const read = turn % 4 === 0 ? await query(node, count, "?level=linearizable") : null;
-          const { text } = read ?? (await execute(node, [insert]));
-          if (!text.includes(read === null ? `"rows_affected":1` : "values")) faults.push(`${node.id}: ${text}`);
-          if (read === null) written++;
-        } catch (error) {
-          faults.push(`${node.id}: ${String(error)}`);
-        }
-        slowestMs = Math.max(slowestMs, performance.now() - startedMs);
-        await later(5);
+variant("a rolling restart under load fails no request to a running node", async () => {
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
+  await write(await cluster.leader(), table, insert);
+  const open = new Set(cluster.nodes);
+  const faults: string[] = [];
+  let isOver = false;
+  let written = 1;
+  let slowestMs = 0;
+  const client = async (): Promise<void> => {
+    for (let turn = 0; !isOver; turn++) {
+      const nodes = [...open];
+      const node = nodes[turn % nodes.length];
+      if (node === undefined) return;
+      const startedMs = performance.now();
+      try {
+        const read = turn % 4 === 0 ? await query(node, count, "?level=linearizable") : null;
+        const { text } = read ?? (await execute(node, [insert]));
+        if (!text.includes(read === null ? `"rows_affected":1` : "values")) faults.push(`${node.id}: ${text}`);
+        if (read === null) written++;
+      } catch (error) {
+        faults.push(`${node.id}: ${String(error)}`);
       }
-    };
-    const clients = Array.from({ length: 8 }, client);
-    for (const node of cluster.nodes) {
-      // As a load balancer does: no new requests first, then the stop.
-      open.delete(node);
-      await later(100);
-      expect(await node.stop()).toBe(0);
-      await node.start();
-      await ask(node, "/readyz?sync");
-      open.add(node);
-      await later(300);
+      slowestMs = Math.max(slowestMs, performance.now() - startedMs);
+      await later(5);
     }
-    isOver = true;
-    await Promise.all(clients);
-    expect(faults).toEqual([]);
-    expect(slowestMs).toBeLessThan(30_000);
-    expect(await numberOf(await cluster.leader(), count, "?level=strong")).toBe(written);
-    await expectSame(cluster, ["n1", "n2", "n3"]);
-  });
+  };
+  const clients = Array.from({ length: 8 }, client);
+  for (const node of cluster.nodes) {
+    // As a load balancer does: no new requests first, then the stop.
+    open.delete(node);
+    await later(100);
+    expect(await node.stop()).toBe(0);
+    await node.start();
+    await ask(node, "/readyz?sync");
+    open.add(node);
+    await later(300);
+  }
+  isOver = true;
+  await Promise.all(clients);
+  expect(faults).toEqual([]);
+  expect(slowestMs).toBeLessThan(30_000);
+  expect(await numberOf(await cluster.leader(), count, "?level=strong")).toBe(written);
+  await expectSame(cluster, ["n1", "n2", "n3"]);
 });
