@@ -21,8 +21,8 @@ interface LifeCycleParts {
   readonly snapshots: SnapshotServer;
   readonly nodeTimers: NodeTimers;
   readonly timers: Timers;
-  /** Whether the node reserves disk space for getting out of a full disk. */
-  readonly hasReserve: boolean;
+  /** The space that the node reserves for getting out of a full disk, or null. */
+  readonly reserveBytes: number | null;
   /** Whether all threads must start before the node opens. */
   readonly startsAllFirst: boolean;
   dispatch(event: NodeEvent): void;
@@ -62,9 +62,9 @@ export class LifeCycle {
   tryOpen(): void {
     if (this.#state !== "opening" || !this.#canServe) return;
     this.#state = "open";
-    const { threads, timers, hasReserve, startsAllFirst } = this.#parts;
+    const { threads, timers, reserveBytes, startsAllFirst } = this.#parts;
     threads.opened();
-    if (hasReserve) threads.makeReserve();
+    if (reserveBytes !== null) threads.makeReserve(reserveBytes);
     if (startsAllFirst) this.#startRest();
     else timers.after(restAfterMs, () => this.guard(() => this.#startRest()));
     this.#events.opened();

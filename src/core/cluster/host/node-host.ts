@@ -150,7 +150,7 @@ export class NodeHost implements RequestContext {
   /** Starts the engine. `opened` or `failed` is called later. */
   constructor(identity: Identity, options: NodeHostOptions) {
     const { config, ports, sizes } = options;
-    const { segmentBytes, keptBytesMax } = sizes;
+    const { segmentBytes, reserveBytes = segmentBytes, keptBytesMax } = sizes;
     this.#options = options;
     this.#quotaLog = new LimitedLog("quotas", options.log, options.ports.timers);
     this.#identity = identity;
@@ -218,7 +218,7 @@ export class NodeHost implements RequestContext {
         watch: () => this.#timers.startChecks(),
         freeSpace: () => {
           this.dispatch({ type: "checkpoint", request: null });
-          this.#threads.makeReserve();
+          this.#threads.makeReserve(reserveBytes);
         },
         refused: (reason) =>
           this.#historyCheck.neverVotes ? this.#historyCheck.contradict(reason) : this.#lifeCycle.fail(reason),
@@ -256,7 +256,7 @@ export class NodeHost implements RequestContext {
         snapshots: this.snapshots,
         nodeTimers: this.#timers,
         timers: ports.timers,
-        hasReserve: options.threads !== "callerThread",
+        reserveBytes: options.threads === "callerThread" ? null : reserveBytes,
         startsAllFirst: options.threads === "atStart",
         dispatch: (event) => this.dispatch(event),
         startReaders: () => {

@@ -9,6 +9,8 @@ import { cancelTokensMax } from "../../storage/work/mod.ts";
 export interface NodeSizes {
   /** Size of a log segment: large enough to roll over rarely, small enough to be zero-filled quickly. */
   readonly segmentBytes: number;
+  /** The size of the reserve file, if it is not that of a segment. */
+  readonly reserveBytes?: number;
   /** Bytes of log that are kept after a checkpoint for slow followers. */
   readonly keptBytesMax: number;
   /** Log bytes that trigger a checkpoint immediately. */
@@ -46,6 +48,8 @@ export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, 
   const segmentBytes = logSegmentBytes ?? affordableSegment(freeBytes);
   return {
     segmentBytes,
+    // It doesn't shrink with the segments of a small disk, because btrfs needs several megabytes even to rename a file.
+    ...(logSegmentBytes === null && { reserveBytes: segmentBytesMost }),
     keptBytesMax: 4 * segmentBytes,
     logBytesMax: 8 * segmentBytes,
     groupsInFlightMax: 2,

@@ -180,8 +180,8 @@ export class StorageThreads {
   }
 
   /** Preallocates the reserve file, which lets the log continue when the disk is full. */
-  makeReserve(): void {
-    this.toBackground({ type: "make-reserve", sizeBytes: this.#engineData.segmentBytes });
+  makeReserve(sizeBytes: number): void {
+    this.toBackground({ type: "make-reserve", sizeBytes });
   }
 
   /** Calls `lost` if the engine thread does not respond. */
