@@ -13,6 +13,7 @@ import {
   isOfStream,
   isRetryable,
   keyInSession,
+  mayCommit,
   mustMove,
   needsSession,
   summaryOfWork,
@@ -83,7 +84,7 @@ export class StatementForwarder {
     if (reply.type !== "no-leader" && !(wasUnsent && watch.isCutOff)) return reply;
     // Settings, and reads that fail to prepare, normally go to the writer. A reader can answer them too, as for a user who may not write.
     const summary = summaryOfWork(call);
-    const mayWrite = summary.writes || summary.commits !== "never" || summary.isPartial;
+    const mayWrite = summary.writes || mayCommit(summary);
     if (call.endpoint !== "request" || mayWrite || hasKey(call)) return { type: "no-leader" };
     return withoutLeader(await this.#runners.local.statements({ ...call, endpoint: "query" }, client));
   }

@@ -39,6 +39,7 @@ export {
   isTransactional,
   keyInSession,
   localSql,
+  mayCommit,
   mustMove,
   needsSession,
   refusalMsMax,

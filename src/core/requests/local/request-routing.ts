@@ -63,9 +63,12 @@ const isForSession = (work: NodeWork): boolean => isOfStream(work) && work.reque
 export const needsSession = (work: NodeWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
+/** Returns false if all keywords of a request were read, and none of them commits. */
+export const mayCommit = ({ commits, isPartial }: RequestSummary): boolean => commits !== "never" || isPartial;
+
 /** Returns whether a session request may be retried after an unknown outcome. The next leader recognizes a retry by its baton. */
-export const isRetryable = (work: NodeWork, { baton, commits, isPartial }: RequestSummary): boolean =>
-  baton !== null || (commits === "never" && !isPartial && !isForSession(work));
+export const isRetryable = (work: NodeWork, summary: RequestSummary): boolean =>
+  summary.baton !== null || (!mayCommit(summary) && !isForSession(work));
 
 /**
  * Returns whether the forwarding node may retry a stream's first request. Earlier releases do, unless they see a COMMIT, a RELEASE or

@@ -37,7 +37,7 @@ import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-t
 import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import { mayArriveAgain, type NodeWork, type StatementWork } from "./request-routing.ts";
+import { mayArriveAgain, mayCommit, type NodeWork, type StatementWork } from "./request-routing.ts";
 import type { IndexOutcome } from "./task-outcomes.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
@@ -289,8 +289,40 @@ export class Transactions {
   async #begin(summary: RequestSummary, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
     if (this.#drains.size > 0) return this.#postponed();
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
-    const { database = null, tableRules } = work.requestOptions.options;
+    const { database = null } = work.requestOptions.options;
     if (database !== null && !this.#hasSpaceFor(database)) return failedReply(tooManyInOne);
+    const stream = this.#openStream(work, caller, user);
+    const { transaction, term } = stream;
+    const isParallel = this.#limits.isParallel && summary.mayBeParallel;
+    // A request that was rerun here leaves a transaction open even though its keywords don't show it.
+    this.#count(stream, isParallel ? "parallel" : (summary.leavesOpen ?? (summary.isTemporary ? null : "deferred")));
+    const mustWait = work.endpoint !== "query" && summary.needsLock && !isParallel;
+    const locked = mustWait ? await transaction.acquireLock() : null;
+    if (locked !== null || this.#drains.size > 0) {
+      transaction.abort(locked ?? leaderChanged);
+      return locked === null || locked === leaderChanged ? this.#postponed() : failedReply(locked);
+    }
+    // Otherwise an application's first transaction, which is often a long import, would run in a reader thread.
+    if (caller.isEmbedded === true) await this.#host.shortReads.load();
+    const end = await this.#operations.readIndex(null, caller);
+    if (transaction.error === endedTransaction) return failedReply(endedTransaction);
+    if (end.type !== "index") {
+      transaction.abort(leaderChanged);
+      return end.type === "not-leader" ? notBegun : errorReply(failureOfText(end.reason));
+    }
+    if (transaction.error === leaderChanged) return this.#postponed();
+    if (!transaction.open()) transaction.abort(leaderChanged);
+    const reply = await this.#run(stream, work, summary, caller, mayArriveAgain(work, summary), isParallel);
+    // A client that disconnected while waiting for the lock never gets the baton, so nobody could continue the transaction.
+    if (caller.isClosed(true)) transaction.abort(expired);
+    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term);
+    // No keyword shows that a write after a failed `INSERT OR ROLLBACK` commits.
+    const mayHaveCommitted = mayCommit(summary) || transaction.hasCommitted;
+    return isUndone && !mayHaveCommitted ? this.#postponed() : reply;
+  }
+
+  #openStream(work: StatementWork, caller: Caller, user: string | null): OpenStream {
+    const { database = null, tableRules } = work.requestOptions.options;
     const { term } = this.#host.cluster;
     const transaction = new OpenTransaction(
       {
@@ -335,32 +367,7 @@ export class Transactions {
     this.#open.set(id, stream);
     this.#watchToken(stream, caller);
     this.#host.metrics.transactions.open++;
-    const isParallel = this.#limits.isParallel && summary.mayBeParallel;
-    // A request that was rerun here leaves a transaction open even though its keywords don't show it.
-    this.#count(stream, isParallel ? "parallel" : (summary.leavesOpen ?? (summary.isTemporary ? null : "deferred")));
-    const mustWait = work.endpoint !== "query" && summary.needsLock && !isParallel;
-    const locked = mustWait ? await transaction.acquireLock() : null;
-    if (locked !== null || this.#drains.size > 0) {
-      transaction.abort(locked ?? leaderChanged);
-      return locked === null || locked === leaderChanged ? this.#postponed() : failedReply(locked);
-    }
-    // Otherwise an application's first transaction, which is often a long import, would run in a reader thread.
-    if (caller.isEmbedded === true) await this.#host.shortReads.load();
-    const end = await this.#operations.readIndex(null, caller);
-    if (transaction.error === endedTransaction) return failedReply(endedTransaction);
-    if (end.type !== "index") {
-      transaction.abort(leaderChanged);
-      return end.type === "not-leader" ? notBegun : errorReply(failureOfText(end.reason));
-    }
-    if (transaction.error === leaderChanged) return this.#postponed();
-    if (!transaction.open()) transaction.abort(leaderChanged);
-    const reply = await this.#run(stream, work, summary, caller, mayArriveAgain(work, summary), isParallel);
-    // A client that disconnected while waiting for the lock never gets the baton, so nobody could continue the transaction.
-    if (caller.isClosed(true)) transaction.abort(expired);
-    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term);
-    // No keyword shows that a write after a failed `INSERT OR ROLLBACK` commits.
-    const mayHaveCommitted = summary.commits !== "never" || summary.isPartial || transaction.hasCommitted;
-    return isUndone && !mayHaveCommitted ? this.#postponed() : reply;
+    return stream;
   }
 
   #watchToken(stream: OpenStream, { authorization }: Caller): void {
