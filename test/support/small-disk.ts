@@ -4,6 +4,8 @@ import { join } from "node:path";
 
 const sizeMiB = 192;
 const chunk = new Uint8Array(256 * 1024);
+/** Space is allocated in blocks, so smaller writes take no more of it. On a full btrfs disk, each of them waits for a commit. */
+const blockBytes = 4096;
 
 /** `btrfs` never overwrites in place, so even a prepared file may find no room. */
 export type SmallDiskKind = "tmpfs" | "btrfs";
@@ -29,16 +31,16 @@ export class SmallDisk {
     return isMounted ? new SmallDisk(dir) : null;
   }
 
-  /** Leaves no byte free. */
+  /** Leaves no block free. */
   fill(): void {
     const file = openSync(this.#ballast, "a");
     try {
-      for (let bytes = chunk.length; bytes > 0; ) {
+      for (let bytes = chunk.length; bytes >= blockBytes; ) {
         try {
           writeSync(file, chunk, 0, bytes);
         } catch (error) {
           if (!(error instanceof Error && "code" in error && error.code === "ENOSPC")) throw error;
-          bytes = bytes > 1 ? Math.floor(bytes / 2) : 0;
+          bytes /= 2;
         }
       }
     } finally {
