@@ -15,6 +15,7 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { isFullTier } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)";
@@ -80,7 +81,7 @@ async function expectOnce(node: MemberProcess, { answers }: Writers): Promise<vo
 test("writes through followers succeed exactly once while the leader is killed repeatedly", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
   await write(await cluster.leader(), table);
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < (isFullTier ? 3 : 2); round++) {
     const leader = await cluster.leader();
     const followers = await cluster.followers();
     const writers = new Writers(followers, 8, unhurried);

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ask, eventually } from "../../support/cluster-fixture.ts";
 import { postFile, requestWithoutTimeout } from "../../support/http-calls.ts";
 import { isFullTier } from "../../support/tier.ts";
+import { firstInCi, noneInCi } from "../../support/variants.ts";
 import { LargeCluster, roles } from "./large-cluster.ts";
 import { schema, selectAll } from "./large-table.ts";
 import { describeSizes, type Runtimes, type Sweep, waitMsMax } from "./sweep.ts";
@@ -100,10 +101,10 @@ function backups(sweep: Sweep): void {
 }
 
 function clusterRestores(sweep: Sweep): void {
-  for (const [flag, sourceOf] of [
-    ["-auto-restore", planOf],
+  for (const [flag, sourceOf] of firstInCi([
     ["-restore-from", replicaOf],
-  ] as const)
+    ["-auto-restore", planOf],
+  ] as const))
     test(`${flag} starts a new cluster from a large backup`, async () => {
       const restored = await LargeCluster.create(sweep.runtimes.slice(0, 2), sweep.cluster.database);
       onTestFinished(() => restored.end());
@@ -198,7 +199,8 @@ function textLoads(sweep: Sweep, ownRoles: readonly Role[]): void {
       await recording.return?.();
     });
 
-  test.each(ownRoles)("a large SQL dump is loaded through the %s", async (role) => {
+  // In CI, `body-memory.test.ts` loads a larger script.
+  test.each(noneInCi(ownRoles))("a large SQL dump is loaded through the %s", async (role) => {
     const { cluster, tableInMemory } = sweep;
     await cluster.clear();
     await cluster.upload(role, "load", await tableInMemory.file("sql"));

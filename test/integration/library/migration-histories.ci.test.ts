@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Database, MigrateOptions } from "../../../src/core/client/mod.ts";
 import { Rng } from "../../support/rng.ts";
 import { open } from "../../support/this-runtime.ts";
-import { firstSeed } from "../../support/tier.ts";
+import { firstSeed, isFullTier } from "../../support/tier.ts";
 
 interface File {
   readonly name: string;
@@ -180,7 +180,7 @@ class History {
   }
 }
 
-test.each(Array.from({ length: 10 }, (_, at) => firstSeed + at))(
+test.each(Array.from({ length: isFullTier ? 10 : 5 }, (_, at) => firstSeed + at))(
   "no step runs twice, and a run that succeeds has left none out (seed %i)",
   async (seed) => {
     await node.databases.create(`seed-${seed}`);

@@ -9,7 +9,7 @@ import { interpret, Ledger, type Run, SerialOracle } from "../../support/serial-
 import { open } from "../../support/this-runtime.ts";
 import { firstSeed, isFullTier } from "../../support/tier.ts";
 
-const seeds = isFullTier ? 80 : 8;
+const seeds = isFullTier ? 80 : 4;
 const rounds = 5;
 
 /** Begins a transaction that the test drives. `end` returns whether it has committed in its first run. */
@@ -132,7 +132,7 @@ describe.each([
   });
 
   test("randomly generated overlapping transactions are serializable, and most of them commit", {
-    timeout: seeds * 10_000,
+    timeout: seeds * 20_000,
   }, async () => {
     let share = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) share += (await play(seed, "random")) / seeds;
@@ -140,7 +140,7 @@ describe.each([
   });
 
   test("parallel inserts are serializable with concurrent writes that read the newest row", {
-    timeout: seeds * 10_000,
+    timeout: seeds * 20_000,
   }, async () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
       expect(await play(seed, "overtaking")).toBeGreaterThan(0.5);

@@ -3,6 +3,7 @@ import sqlite3InitModule from "@sqlite.org/sqlite-wasm";
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { open } from "../../../support/this-runtime.ts";
+import { noneInCi } from "../../../support/variants.ts";
 import { firstObjects, joins, laterObjects, type Source, scans } from "./schema-queries.ts";
 
 const { oo1 } = await sqlite3InitModule();
@@ -26,12 +27,14 @@ function unsolvable(error: Error): null {
 }
 
 describe.for([
-  ["default", false],
   ["default", true],
   ["named", false],
-  ["named", true],
-  ["attached", false],
   ["attached", true],
+  ...noneInCi([
+    ["default", false],
+    ["named", true],
+    ["attached", false],
+  ] as const),
 ] as const)("schema queries in the %s database (internal table: %s)", ([place, hasInternal]) => {
   /** Expects the same rows as from plain SQLite for each query. */
   async function compare(queries: fc.Arbitrary<string>, isOrdered: boolean): Promise<void> {

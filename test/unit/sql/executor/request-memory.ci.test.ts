@@ -3,6 +3,7 @@ import { garbage, requestId } from "../../../../src/core/base/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { ResultPacker } from "../../../../src/core/storage/work/mod.ts";
 import { cannotCollect, watchCollections } from "../../../support/collected.ts";
+import { firstInCi } from "../../../support/variants.ts";
 import { startSqlite, TestDatabase } from "./database.ts";
 
 const sqlite = await startSqlite();
@@ -30,7 +31,7 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-test.skipIf(cannotCollect).each(["json", "pipeline"] as const)(
+test.skipIf(cannotCollect).each(firstInCi(["pipeline", "json"] as const))(
   "running a long %s body retains no memory per statement, and doesn't copy the response",
   async (format) => {
     const database = new TestDatabase(sqlite);
