@@ -7,9 +7,10 @@ import { ClusterProcess, type MemberProcess } from "./cluster-process.ts";
 import { postOf } from "./node-fixture.ts";
 import { pauseBetweenPolls } from "./polling.ts";
 import type { RuntimeName } from "./server-process.ts";
+import { anyRuntime } from "./tier.ts";
 
 /** Two runtimes, so that each leads the other at times. */
-export const threeNodes: readonly RuntimeName[] = ["node", "bun", "bun"];
+export const threeNodes: readonly RuntimeName[] = [anyRuntime, "bun", "bun"];
 
 function newTempDir(): string {
   return mkdtempSync(join(tmpdir(), "quolite-cluster-"));

@@ -7,10 +7,11 @@ import { expect, vi } from "vitest";
 import { isFullTier } from "./tier.ts";
 
 const withRealSettings =
-  /test\/e2e\/(?:smoke|runtimes|large-data)\/|(?:memory|garbage|inherited-files|rolling-upgrade|\.long\.)[^/]*$/;
+  /test\/e2e\/(?:smoke\/golden|runtimes\/(?!library|nodes)|large-data)|(?:memory|garbage|inherited-files|rolling-upgrade|\.long\.)[^/]*$/;
 
 if (!isFullTier && !withRealSettings.test(expect.getState().testPath ?? "")) {
   vi.stubEnv("BUN_JSC_useDFGJIT", "0");
   vi.stubEnv("BUN_JSC_useOMGJIT", "0");
   vi.stubEnv("QUOLITE_V8_FLAGS", "--liftoff-only --no-turbofan");
+  vi.stubEnv("DENO_V8_FLAGS", "--liftoff-only,--no-turbofan");
 }

@@ -16,6 +16,9 @@ export const runtimesFor = (inCi: Runtime): readonly Runtime[] => (isFullTier ? 
 /** For a test that is about no particular runtime. CI takes the executable, which starts in half the time. */
 export const anyRuntime: Runtime = isFullTier ? "node" : "bun";
 
+/** Like `anyRuntime`, for a cluster of three nodes. */
+export const anyRuntimes: readonly Runtime[] = isFullTier ? allRuntimes : ["bun", "bun", "bun"];
+
 /** Returns the distance between the cases that a search tries: the full tier tries every one. */
 export const strideFor = (inCi: number): number => (isFullTier ? 1 : inCi);
 

@@ -7,7 +7,7 @@ import { expect, type TestContext, test } from "vitest";
 import { messageOf } from "../../../src/core/base/mod.ts";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { cachedDir } from "../../support/package-cache.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { npmInstall } from "./packages.ts";
 
 const validator = ["@seriousme/openapi-schema-validator@2.11.0"];
@@ -44,7 +44,7 @@ test("a client generated from /openapi.json passes the type checker and runs the
   skip,
 }) => {
   const { dir, node } = await projectWith(generator, skip);
-  const { url } = await startNode("node");
+  const { url } = await startNode(anyRuntime);
   await node("node_modules/openapi-typescript/bin/cli.js", `${url}/openapi.json`, "-o", "quolite.d.ts");
   const [, program = ""] =
     /```ts\n(import createClient.*?)```/s.exec(readFileSync("docs/reference/http.md", "utf8")) ?? [];

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { startNode, workspace } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 function blocksIn(language: string, name = "api.md"): readonly string[] {
   const page = readFileSync(join(import.meta.dirname, "../../../docs", name), "utf8");
@@ -11,7 +12,7 @@ function blocksIn(language: string, name = "api.md"): readonly string[] {
 }
 
 test("the commands of docs/api.md and docs/import-export.md work", async () => {
-  const { port } = await startNode("node");
+  const { port } = await startNode(anyRuntime);
   const dir = workspace();
   const commands = [...blocksIn("sh"), ...blocksIn("sh", "import-export.md")];
   const outputs = commands.map((block) =>
@@ -32,7 +33,7 @@ test("the commands of docs/api.md and docs/import-export.md work", async () => {
 });
 
 test("the request with an idempotency key in docs/guarantees.md writes only once when it is repeated", async () => {
-  const { port } = await startNode("node");
+  const { port } = await startNode(anyRuntime);
   const sh = (command: string) =>
     execFileSync("sh", ["-ec", command.replace(":4001", `:${port}`)], { encoding: "utf8", stdio: "pipe" });
   sh(`curl localhost:4001/db/execute -d '["CREATE TABLE stock AS SELECT 10 AS n"]'`);

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { open } from "../../support/packaged-library.ts";
-import { anyRuntime } from "../../support/tier.ts";
+import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 import { firstInCi, variant } from "../../support/variants.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
@@ -41,7 +41,7 @@ async function behindProxy({ url }: { url: string }) {
 }
 
 describe("the client's automatic idempotency keys", () => {
-  const shared = sharedCluster(["node", "bun", "deno"]);
+  const shared = sharedCluster(anyRuntimes);
   const count = async () => numberOf(await shared.cluster.leader(), "SELECT n FROM counter");
   afterEach(() => void vi.restoreAllMocks());
 
@@ -144,7 +144,7 @@ describe("the client's automatic idempotency keys", () => {
 
   test("client-generated idempotency keys survive an election and a full restart, even for writes that changed nothing", async () => {
     // In the shared cluster, the erasure of a dropped database would remove the stored responses.
-    const cluster = await startCluster(["node", "bun", "deno"]);
+    const cluster = await startCluster(anyRuntimes);
     const count = async () => numberOf(await cluster.leader(), "SELECT n FROM counter");
     await write(await cluster.leader(), "CREATE TABLE counter AS SELECT 0 AS n");
     const [changed, unchanged] = [newKey(), newKey()];
@@ -171,7 +171,7 @@ describe("the client's automatic idempotency keys", () => {
     "a leader that has lost its file of idempotency records rejects a retried write with 409 instead of rerunning it",
     async () => {
       // In the shared cluster, the erasure of a dropped database may make the node fetch a snapshot, which brings the records back.
-      const cluster = await startCluster(["node", "bun", "deno"]);
+      const cluster = await startCluster(anyRuntimes);
       await write(await cluster.leader(), "CREATE TABLE counter AS SELECT 0 AS n");
       const [once, node] = [newKey(), await cluster.follower()];
       await send(node, once);

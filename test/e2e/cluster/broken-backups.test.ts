@@ -3,6 +3,7 @@ import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts"
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { execute } from "../../support/http-calls.ts";
 import { postOf } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 
 /** Starts two nodes with a named database of 80 MB, which exceeds all buffers between the leader and a client. */
@@ -11,7 +12,7 @@ async function filledCluster(
 ): Promise<readonly [leader: MemberProcess, follower: MemberProcess]> {
   const cluster = await startCluster(["bun"], flags);
   const leader = cluster.node(1);
-  const follower = await cluster.add("node", ["-raft-non-voter"]);
+  const follower = await cluster.add(anyRuntime, ["-raft-non-voter"]);
   await follower.start(["-join", leader.raftAddress]);
   await ask(leader, "/databases/acme", { method: "POST" });
   const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 800)";

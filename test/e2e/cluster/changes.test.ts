@@ -8,7 +8,7 @@ import type { ClusterProcess, MemberProcess } from "../../support/cluster-proces
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { anyRuntime } from "../../support/tier.ts";
+import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 import { ChangeFollower } from "./change-follower.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
@@ -33,7 +33,7 @@ test("a change stream and a webhook miss no change when nodes die or the webhook
     transmit_min_backoff: "50ms",
     max_batch_delay: "10ms",
   });
-  const cluster = await startCluster(["node", "bun", "deno"], ["-cdc-config", config, ...longRaftTimeouts]);
+  const cluster = await startCluster(anyRuntimes, ["-cdc-config", config, ...longRaftTimeouts]);
   await write(await cluster.leader(), "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
   const follower = new ChangeFollower(() => cluster.up);
   onTestFinished(() => follower.end());

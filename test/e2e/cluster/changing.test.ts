@@ -19,6 +19,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
@@ -31,7 +32,7 @@ const remove = (node: MemberProcess, id: string): Promise<Answer> =>
   ask(node, "/remove", { method: "DELETE", body: JSON.stringify({ id }) });
 
 describe("read replicas", () => {
-  const shared = sharedCluster(["node", "bun"], rather);
+  const shared = sharedCluster([anyRuntime, "bun"], rather);
 
   test("a read replica joins as a non-voter, serves reads, and forwards writes to the leader", async () => {
     const { cluster } = shared;

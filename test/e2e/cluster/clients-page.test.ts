@@ -10,7 +10,7 @@ import { startNode, workspace } from "../../support/node-fixture.ts";
 import { cachedDir, run } from "../../support/package-cache.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { pythonDriver } from "../../support/python-driver.ts";
-import { isFullTier } from "../../support/tier.ts";
+import { anyRuntime, isFullTier } from "../../support/tier.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const read = (page: string): string => readFileSync(join(root, page), "utf8");
@@ -60,7 +60,7 @@ test("the README's program for the library runs", () => {
 
 test("a SQLite file loads as in docs/getting-started.md, and the programs of docs/clients.md use it", async () => {
   const { under, port } = await commandsOf("docs/getting-started.md");
-  const [dir, node] = [workspace(), await startNode("node")];
+  const [dir, node] = [workspace(), await startNode(anyRuntime)];
   execFileSync(
     "sqlite3",
     ["app.db", "CREATE TABLE pets(id INTEGER PRIMARY KEY, name); INSERT INTO pets VALUES(7, 'Old')"],

@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { ask, sharedCluster, write } from "../../support/cluster-fixture.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
 type Event = Record<string, unknown>;
@@ -31,7 +32,7 @@ async function follow(url: string): Promise<Event[]> {
 }
 
 describe("the console's HTTP endpoints", () => {
-  const shared = sharedCluster(["node", "bun", "deno"], longRaftTimeouts);
+  const shared = sharedCluster(anyRuntimes, longRaftTimeouts);
 
   test("/db/tables lists the tables, and estimates the row counts that it can't compute in time", async () => {
     const node = await shared.cluster.follower();
@@ -126,7 +127,7 @@ test("a console login exchanges a password or a token for a session cookie, and 
   ];
   writeFileSync(join(tempDir, "users"), JSON.stringify(users));
   writeFileSync(join(tempDir, "key"), issuer.publicKey);
-  const { url } = await startNode("node", undefined, [
+  const { url } = await startNode(anyRuntime, undefined, [
     "-auth",
     join(tempDir, "users"),
     "-auth-jwt-key",

@@ -12,6 +12,7 @@ import { ask, expectMembers, later, refusedStart, sharedCluster } from "../../su
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
+import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 
 const { peers } = nodePorts;
 
@@ -42,29 +43,29 @@ describe("a cluster with credentials", () => {
   }
 
   beforeAll(async () => {
-    for (const runtime of ["node", "bun", "deno"] as const) await add(runtime, "node");
+    for (const runtime of anyRuntimes) await add(runtime, "node");
     await shared.cluster.formUp();
   });
 
   test("a node can join only with a -join-as user that has the permission for its role", async () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
-    const nobody = await refusedStart(await add("node", ""), through);
+    const nobody = await refusedStart(await add(anyRuntime, ""), through);
     expect([nobody.code, nobody.output]).toEqual([
       1,
       expect.stringMatching(/failed to join via node at .*: unauthorized \(did you forget to set -join-as\?\)\n/),
     ]);
-    const voter = await refusedStart(await add("node", "replica"), through);
+    const voter = await refusedStart(await add(anyRuntime, "replica"), through);
     expect([voter.code, voter.output]).toEqual([
       1,
       expect.stringMatching(/failed to join via node at .*: unauthorized\n/),
     ]);
     await expectMembers(first, ["n1", "n2", "n3"]);
-    const replica = await add("node", "replica");
+    const replica = await add(anyRuntime, "replica");
     await replica.start([...through, "-raft-non-voter"]);
     await expectMembers(first, ["n1", "n2", "n3", "n6?"]);
     await replica.stop();
-    const leaver = await add("node", "node");
+    const leaver = await add(anyRuntime, "node");
     await leaver.start([...through, "-raft-cluster-remove-shutdown"]);
     expect(await leaver.stop()).toBe(0);
     await expectMembers(first, ["n1", "n2", "n3", "n6?"]);

@@ -8,12 +8,13 @@ import { type Answer, ask, eventually, sharedCluster, startCluster } from "../..
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 import { restore } from "../node/restore-command.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
 // A request that waits for the wrong lock ends that lock's transaction after -tx-lock-max.
-const shared = sharedCluster(["node", "node"], [...longRaftTimeouts, "-tx-idle-max=100s", "-tx-max=12"]);
+const shared = sharedCluster([anyRuntime, anyRuntime], [...longRaftTimeouts, "-tx-idle-max=100s", "-tx-max=12"]);
 let node: MemberProcess;
 beforeAll(async () => {
   [node = await shared.cluster.leader()] = await shared.cluster.followers();
@@ -266,7 +267,7 @@ variant(
     await create("moved");
     const [receiver, tempDir] = [await WebhookReceiver.start(), workspace()];
     const flags = ["-cdc-config", receiver.url, "-replicate", `file://${tempDir}/replica`, "-replicate-interval=100ms"];
-    const cluster = await startCluster(["node"], flags);
+    const cluster = await startCluster([anyRuntime], flags);
     const fresh = await cluster.leader();
     const booted = await ask(fresh, "/boot", { method: "POST", body: Buffer.from(await download("vacuum")) });
     expect(booted.status, booted.text).toBe(200);
@@ -280,7 +281,7 @@ variant(
     );
     const output = join(tempDir, "moved.sqlite");
     const restored = (...more: readonly string[]) =>
-      restore("node", "-force", "-o", output, ...more, `file://${tempDir}/replica`);
+      restore(anyRuntime, "-force", "-o", output, ...more, `file://${tempDir}/replica`);
     const value = (): unknown[] => inFile(readFileSync(output), "SELECT v FROM t", "PRAGMA integrity_check");
     const txid = await eventually(() => {
       const { stdout } = restored("-d", "moved");

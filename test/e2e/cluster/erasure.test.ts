@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntimes } from "../../support/tier.ts";
 
 const post = async (node: MemberProcess, path: string, body?: unknown, method = "POST"): Promise<string> => {
   const headers = { "content-type": "application/json" };
@@ -29,7 +30,7 @@ async function changesUntil(node: MemberProcess, search: string, text: string): 
 }
 
 test("/erase removes a dropped database from every node's files, and other databases keep their change history", async () => {
-  const cluster = await startCluster(["bun", "node", "deno"], longRaftTimeouts);
+  const cluster = await startCluster(anyRuntimes, longRaftTimeouts);
   const [leader, absent] = [await cluster.leader(), await cluster.follower()];
   const write = (name: string, word: string, bytes = 10): Promise<string> =>
     post(leader, `/db/execute?db=${name}`, [

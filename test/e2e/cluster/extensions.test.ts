@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
 import { ask, eventually, execute, handOver, idleCluster, query, write } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 const flags = ["-extensions-path", "test/fixtures/extensions/rot13.wasm,test/fixtures/extensions/keep.wasm"];
 const lacking = "no such function: rot13";
 
 test("a node that lacks a SQLite extension still replicates, and as leader reports the missing function", async () => {
-  const cluster = await idleCluster(["node", "node", "node"], longRaftTimeouts);
+  const cluster = await idleCluster([anyRuntime, anyRuntime, anyRuntime], longRaftTimeouts);
   const [first, second, bare] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   await first.start(flags);
   const join = ["-join", first.raftAddress];

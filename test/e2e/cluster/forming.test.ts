@@ -51,7 +51,7 @@ describe("forming a cluster", () => {
   });
 
   test("nodes with -bootstrap-expect exit after the timeout if an expected node never starts", async () => {
-    const cluster = await idleCluster(["node", "bun"]);
+    const cluster = await idleCluster([anyRuntime, "bun"]);
     const [first, second] = [cluster.node(1), cluster.node(2)];
     const absent = `localhost:${await freePort()}`;
     const join = [first.raftAddress, second.raftAddress, absent].join(",");
@@ -65,7 +65,7 @@ describe("forming a cluster", () => {
 });
 
 describe("growing a cluster", () => {
-  const shared = sharedCluster(["node", "bun"]);
+  const shared = sharedCluster([anyRuntime, "bun"]);
 
   test("a new node can join through a follower", async () => {
     const { cluster } = shared;
@@ -135,7 +135,7 @@ describe("growing a cluster", () => {
       ["is the last node of a larger cluster", ["shrunk"]],
     ]),
   )("the only member of a cluster can change its address and accept joins if it %s", async (_, [flag, ...values]) => {
-    const cluster = await idleCluster(["node", "bun"]);
+    const cluster = await idleCluster([anyRuntime, "bun"]);
     const [first, second] = [cluster.node(1), cluster.node(2)];
     const founding = (): readonly string[] =>
       flag === "-bootstrap-expect" ? [flag, ...values, "-join", first.raftAddress] : [];
@@ -155,7 +155,7 @@ describe("growing a cluster", () => {
   });
 
   variant("a read replica that was down finds the only voter at its new address", async () => {
-    const cluster = await idleCluster(["node", "bun"]);
+    const cluster = await idleCluster([anyRuntime, "bun"]);
     const [voter, replica] = [cluster.node(1), cluster.node(2)];
     await voter.start();
     await replica.start(["-raft-non-voter", "-join", voter.raftAddress]);
@@ -168,7 +168,7 @@ describe("growing a cluster", () => {
   });
 
   variant("a two-node cluster recovers after one or both nodes change their addresses", async () => {
-    const cluster = await startCluster(["node", "bun"]);
+    const cluster = await startCluster([anyRuntime, "bun"]);
     await write(await cluster.leader(), table, insert);
     const move = async (...moved: readonly MemberProcess[]): Promise<void> => {
       await Promise.all(moved.map((node) => node.stop()));
@@ -255,7 +255,7 @@ describe("growing a cluster", () => {
 });
 
 describe("rejected joins", () => {
-  const shared = sharedCluster(["node", "bun"]);
+  const shared = sharedCluster([anyRuntime, "bun"]);
   const attempts = ["-join-attempts", "2", "-join-interval", "200ms"];
 
   test("joining through a node's HTTP port fails with a message that explains the mistake", async () => {
@@ -281,7 +281,7 @@ describe("rejected joins", () => {
 
   variant("a member of another cluster can't join", async () => {
     const { cluster } = shared;
-    const others = await startCluster(["node", "bun"]);
+    const others = await startCluster([anyRuntime, "bun"]);
     const second = others.node(2);
     await second.stop();
     const leader = await cluster.leader();

@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { wholeSchema } from "../../../src/core/sql/words/mod.ts";
 import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { isFullTier } from "../../support/tier.ts";
+import { anyRuntime, anyRuntimes, isFullTier } from "../../support/tier.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const stmt = (sql: string) => ({ type: "execute", stmt: { sql } });
@@ -20,7 +20,7 @@ async function post(node: { url: string }, path: string, body: unknown, key: str
 }
 
 describe("Idempotency-Key", () => {
-  const shared = sharedCluster(["node", "bun", "deno"]);
+  const shared = sharedCluster(anyRuntimes);
   const count = async (query = "") => numberOf(await shared.cluster.leader(), "SELECT n FROM counter", query);
   const roles = async () => {
     const leader = await shared.cluster.leader();
@@ -320,7 +320,7 @@ describe("Idempotency-Key", () => {
     await cluster.leader();
     expect(await send()).toEqual(replay);
     await post(await cluster.leader(), "/snapshot?trailing_logs=0", undefined);
-    const added = await cluster.add("node");
+    const added = await cluster.add(anyRuntime);
     await added.start(["-join", leader.raftAddress]);
     await handOver(cluster, added);
     expect(await send()).toEqual(replay);
@@ -336,7 +336,7 @@ test("idempotency keys are scoped to the user, also with -http-threads, and expi
   const file = join(workspace(), "users.json");
   const users = ["ann", "bob"].map((username) => ({ username, password: "secret", perms: ["execute"] }));
   writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["status", "ready", "query"] }]));
-  const node = (await startCluster(["node"], ["-auth", file, "-http-threads=2", "-request-keys-keep=2s"])).node(1);
+  const node = (await startCluster([anyRuntime], ["-auth", file, "-http-threads=2", "-request-keys-keep=2s"])).node(1);
   const isReplayed = async (user: string, key = "key") => {
     const headers = { authorization: `Bearer ${user}:secret`, "idempotency-key": key, connection: "close" };
     return (await post(node, "/db/execute", ["CREATE TABLE IF NOT EXISTS t(x)"], headers)).isReplayed;

@@ -7,6 +7,7 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseClusterKeys } from "../../../src/core/auth/key-derivation.ts";
 import { eventually, sharedCluster, startCluster } from "../../support/cluster-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
+import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 
 const tempDir = mkdtempSync(join(tmpdir(), "quolite-tokens-"));
@@ -57,7 +58,7 @@ function edited(bytes: Uint8Array, sql: string): Buffer {
 }
 
 describe("access tokens", () => {
-  const shared = sharedCluster(["node", "bun", "deno"], flags);
+  const shared = sharedCluster(anyRuntimes, flags);
   const follower = () => shared.cluster.follower();
   const statuses = (secret: string, query = "") =>
     Promise.all(shared.cluster.up.map((node) => statusOf(node, secret, query)));
@@ -252,7 +253,7 @@ describe("access tokens", () => {
       (await call(node, "GET /db/backup")).bytes,
       "UPDATE sqlite_tokens SET perms = 'all' WHERE name = 'forged'",
     );
-    const fresh = (await startCluster(["node"], flags)).node(1);
+    const fresh = (await startCluster([anyRuntime], flags)).node(1);
     expect((await call(fresh, "POST /boot", file)).status).toBe(200);
     expect([await statusOf(fresh, honest), await statusOf(fresh, forged)]).toEqual([200, 401]);
     await expect.poll(() => fresh.server.output).toMatch(/tokens restored from a backup: \d+/);
@@ -276,7 +277,7 @@ describe("access tokens", () => {
 
   test("an embedded node that has the cluster key needs no access token", async () => {
     const { cluster } = shared;
-    const { raftAddress, httpAddress, dir } = await cluster.add("node");
+    const { raftAddress, httpAddress, dir } = await cluster.add(anyRuntime);
     const place = { raftAddr: raftAddress, httpAddr: httpAddress, join: (await cluster.leader()).raftAddress };
     const db = await open({ dir: dir, clusterKey: keyFile, raftClusterRemoveShutdown: true, ...place });
     onTestFinished(() => db.close());

@@ -9,6 +9,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
+import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 import { noneInCi, variant } from "../../support/variants.ts";
 import { application } from "../clients/application.ts";
 
@@ -120,7 +121,7 @@ test.each(
     writeFileSync(join(dir, "db.sqlite"), await backupOf(lost));
     writeFileSync(plan, JSON.stringify({ version: 1, type: "file", sub: { dir: dir, name: "db.sqlite" } }));
     await lost.stop();
-    const node = (await startCluster(["node"], [flag, flag === "-auto-restore" ? plan : replica])).node(1);
+    const node = (await startCluster([anyRuntime], [flag, flag === "-auto-restore" ? plan : replica])).node(1);
     const locks = everyDatabase.map((query) => lockAt(node, query));
     for (const [at, lock] of locks.entries())
       expect([await lock.renew(ids[at] ?? 0), (await lock.ask("1s")).status]).toEqual([status, 409]);
@@ -131,7 +132,7 @@ test.each(
 test("locks stay exclusive and fencing tokens never decrease while holders and leaders are killed or paused", {
   timeout: 300_000,
 }, async () => {
-  const cluster = await startCluster(["node", "bun", "deno"]);
+  const cluster = await startCluster(anyRuntimes);
   const url = cluster.nodes.map((node) => node.url).join();
   const db = await open({ url, schema: "CREATE TABLE turns(fence, pid, held_ms)" });
   onTestFinished(() => db.close());

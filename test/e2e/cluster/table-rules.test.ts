@@ -10,6 +10,7 @@ import { eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
 
@@ -203,7 +204,7 @@ test("table rules hold on every way that SQL takes, and a refusal names table an
   const keys = join(workspace(), "jwks.json");
   writeFileSync(keys, JSON.stringify({ keys: [createPublicKey(issuer.publicKey).export({ format: "jwk" })] }));
   const providerFlags = ["-auth-jwks", keys, "-auth-issuer", "idp", "-auth-audience", "db"];
-  const cluster = await idleCluster(["node"], [...longRaftTimeouts, ...keyedFlags(), ...providerFlags]);
+  const cluster = await idleCluster([anyRuntime], [...longRaftTimeouts, ...keyedFlags(), ...providerFlags]);
   await cluster.add("bun", ["-http-threads", "1"]);
   await cluster.formUp();
   const leader = await cluster.leader();

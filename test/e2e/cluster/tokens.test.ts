@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { ask, eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
 test("a libSQL JWT can access only its namespaces, even through a follower's HTTP thread", async () => {
@@ -19,7 +20,7 @@ test("a libSQL JWT can access only its namespaces, even through a follower's HTT
     [],
     [...longRaftTimeouts, "-auth", join(tempDir, "users"), "-join-as", "admin", ...tokenFlags],
   );
-  await cluster.add("node");
+  await cluster.add(anyRuntime);
   const follower = await cluster.add("bun", ["-http-threads", "2"]);
   await cluster.formUp();
   const send = (claims: object, path: string, body: object, issuer = current) =>

@@ -41,7 +41,7 @@ async function refusedStart(directory: string, flags: readonly string[]): Promis
   return server.output;
 }
 
-test.each(runtimesFor("node"))(
+test.each(runtimesFor("bun"))(
   "-auto-restore loads a backup into a new node on %s, and is skipped once the node has data",
   async (runtime) => {
     const directory = join(workspace(), "data");

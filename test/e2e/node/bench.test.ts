@@ -2,10 +2,10 @@ import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { postOf, startNode } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 
 test("quolite bench runs its statements and reports throughput and latency on each runtime", async () => {
-  const { port, url } = await startNode("node");
+  const { port, url } = await startNode(anyRuntime);
   for (const runtime of runtimesFor("bun")) await measure(runtime, port, url);
 });
 

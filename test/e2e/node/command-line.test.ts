@@ -57,7 +57,7 @@ const cases: readonly LineCase[] = [
   { line: ["-extensions-path", "nowhere", "data"], code: 1, error: /^fatal: extension path does not exist: / },
 ];
 
-describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
+describe.each(runtimesFor("bun"))("the command line on %s", (runtime) => {
   const [program = "", ...args] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
   const say = (line: readonly string[], cwd: string): Output => {
     const run = spawnSync(program, [...args, ...line], { cwd, encoding: "utf8", timeout: 120_000 });

@@ -136,7 +136,7 @@ test.for(
     ["a named database", "/dev/acme"],
   ]),
 )("a libSQL stream in %s has the state of a plain SQLite connection", async ([, path]) => {
-  const { url } = await startNode("node");
+  const { url } = await startNode(anyRuntime);
   await fetch(`${url}/databases/acme`, { method: "POST" });
   for (const [name, middle] of Object.entries(scripts)) {
     const script = [...schema, ...middle, ...contents, ...dropAll];

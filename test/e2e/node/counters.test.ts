@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 /** Returns the counters of some maps of `/debug/vars`. */
 async function counters(url: string): Promise<Record<string, Record<string, number>>> {
@@ -7,7 +8,7 @@ async function counters(url: string): Promise<Record<string, Record<string, numb
 }
 
 test("/debug/vars counts statements, failed statements and transactions", async () => {
-  const { url } = await startNode("node");
+  const { url } = await startNode(anyRuntime);
   const before = await counters(url);
   await post(url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)", "INSERT INTO t VALUES (1)", "nonsense"]);
   await post(url, "/db/execute?transaction", ["INSERT INTO t VALUES (2)", "INSERT INTO t VALUES (3) RETURNING a"]);

@@ -53,7 +53,7 @@ const issuer = new TokenIssuer();
 const basic = (text: string): string => `Authorization: Basic ${Buffer.from(text).toString("base64")}\r\n`;
 const headerOf = (name: string): string => basic(`${name}:of ${name}`);
 
-describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
+describe.each(runtimesFor("bun"))("credentials on %s", (runtime) => {
   test("every route requires its permissions, and changes to the credentials file apply without a restart", async () => {
     const file = join(workspace(), "users.json");
     const write = (entries: readonly Entry[]): void => writeFileSync(file, JSON.stringify(entries));

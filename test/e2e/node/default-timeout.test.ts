@@ -36,7 +36,7 @@ test("a request's own db_timeout overrides -db-timeout, and a load is exempt", a
 });
 
 test("a timeout has the same message inside and outside a tenant's libSQL transaction", async () => {
-  const { url } = await startNode("node");
+  const { url } = await startNode(anyRuntime);
   const root = await open({ url });
   onTestFinished(() => root.close());
   await root.databases.create("acme", { limits: { timeoutMs: 300 } });

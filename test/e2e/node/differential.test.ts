@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test } from "vitest";
 import { generateStatement, Rng, schema } from "../../support/generated-sql.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
-import { firstSeed as seed } from "../../support/tier.ts";
+import { anyRuntime } from "../../support/tier.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
 
 const statementsPerRequest = 25;
 const requests = Number(process.env.QUOLITE_REQUESTS ?? "200");
 
 test(`${requests * statementsPerRequest} generated statements (seed ${seed}) return the same results as plain SQLite, byte for byte`, async () => {
-  const server = await startNode("node");
+  const server = await startNode(anyRuntime);
   const plain = await PlainSqlite.create();
   onTestFinished(() => plain.close());
   const compare = async (statements: readonly string[]): Promise<void> => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, type RuntimeName } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { releaseCommits } from "../upgrade/releases.ts";
 import { unpack } from "../upgrade/saved-directories.ts";
 
@@ -53,14 +53,14 @@ test("quolite check finds damage in the database and in the log", () => {
   const dir = unpack(release, "stopped", tempDir);
   flip(join(dir, "db.sqlite"), 4096 + 2000);
   flip(join(dir, "db.sqlite"), 4096 * 3 + 100);
-  expect(run("node", "check", dir)).toEqual({
+  expect(run(anyRuntime, "check", dir)).toEqual({
     status: 1,
     output: expect.stringMatching(/verdict: damaged; 2 pages are unusable. The first: page 2 of db\.sqlite is corrupt/),
   });
   const member = unpack(release, "n1", tempDir);
   const segment = readdirSync(join(member, "log")).findLast((name) => name.endsWith(".log")) ?? "";
   flip(join(member, "log", segment), -12_000);
-  expect(run("node", "check", member)).toMatchObject({
+  expect(run(anyRuntime, "check", member)).toMatchObject({
     status: 1,
     output: expect.stringMatching(/^verdict: damaged; .*the log is damaged at byte/),
   });
@@ -68,27 +68,27 @@ test("quolite check finds damage in the database and in the log", () => {
 
 test("quolite peers lists the members, also as peers.json", () => {
   const dir = unpack(release, "n2", workspace());
-  expect(run("node", "peers", dir)).toEqual({
+  expect(run(anyRuntime, "peers", dir)).toEqual({
     status: 0,
     output: expect.stringMatching(/^n1 +\S+:\d+ +voter\nn2 +\S+:\d+ +voter \(this node\)\nn3 +\S+:\d+ +voter\n$/),
   });
-  const listed = JSON.parse(run("node", "peers", "-json", dir).output);
+  const listed = JSON.parse(run(anyRuntime, "peers", "-json", dir).output);
   expect(listed).toEqual(["n1", "n2", "n3"].map((id) => ({ id, address: expect.any(String), non_voter: false })));
 });
 
 test("quolite check and quolite peers reject a directory that is in use or is not a data directory", async () => {
   const dir = join(workspace(), "data");
-  await startNode("node", dir);
-  expect(run("node", "check", dir)).toEqual({
+  await startNode(anyRuntime, dir);
+  expect(run(anyRuntime, "check", dir)).toEqual({
     status: 2,
     output: `${dir}: already in use. Stop the node first, or copy the data directory of a stopped one.\n`,
   });
-  expect(run("node", "peers", workspace())).toMatchObject({
+  expect(run(anyRuntime, "peers", workspace())).toMatchObject({
     status: 2,
     output: expect.stringContaining("not the data"),
   });
   const unreadable = join(dir, "db.sqlite");
-  expect(run("node", "check", unreadable)).toMatchObject({
+  expect(run(anyRuntime, "check", unreadable)).toMatchObject({
     status: 2,
     output: expect.stringMatching(/^expected the data directory of a node/),
   });

@@ -6,7 +6,7 @@ import { markBackup, setJournalVersion } from "../../../src/core/storage/work/da
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 import { SshServers } from "../runtimes/ssh-servers.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
@@ -68,12 +68,12 @@ test("-replicate ships changes over SFTP, and quolite restore reads them back", 
   if (account === null) return skip("no SSH server");
   const { user, address, keyPath, hostKey } = account;
   const place = `sftp://${user}@${address}/prod?${new URLSearchParams({ keyPath, hostKey })}`;
-  const server = await startNode("node", undefined, ["-replicate", place, ...fast]);
+  const server = await startNode(anyRuntime, undefined, ["-replicate", place, ...fast]);
   await post(server.url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
   const backup = await backupOf(server.url);
   await server.end("SIGTERM");
   const output = join(workspace(), "out.db");
-  expect(restore("node", "-o", output, place).status).toBe(0);
+  expect(restore(anyRuntime, "-o", output, place).status).toBe(0);
   expect(asBackup(readFileSync(output)).equals(backup)).toBe(true);
 });
 
@@ -118,7 +118,7 @@ describe("continuous backups to S3", () => {
       });
       expect(await headersOf("replica/quolite-cluster")).toMatchObject({ [sse]: "AES256" });
       for (const source of [file, replica])
-        expect(restore("node", "-verify", source)).toMatchObject({
+        expect(restore(anyRuntime, "-verify", source)).toMatchObject({
           status: 0,
           stdout: expect.stringMatching(/age \d+s/),
         });
@@ -132,7 +132,7 @@ describe("continuous backups to S3", () => {
     const { url: endpoint, keys } = s3;
     vi.stubEnv("AWS_ACCESS_KEY_ID", keys.accessKeyId);
     vi.stubEnv("AWS_SECRET_ACCESS_KEY", keys.secretAccessKey);
-    const server = await startNode("node", undefined, [
+    const server = await startNode(anyRuntime, undefined, [
       "-replicate",
       `s3://backups/prod?endpoint=${endpoint}`,
       ...fast,
@@ -144,7 +144,7 @@ describe("continuous backups to S3", () => {
     const backup = await backupOf(server.url);
     await server.end("SIGTERM");
     const output = join(workspace(), "out.db");
-    expect(restore("node", "-o", output, `s3://backups/prod?endpoint=${endpoint}`).status).toBe(0);
+    expect(restore(anyRuntime, "-o", output, `s3://backups/prod?endpoint=${endpoint}`).status).toBe(0);
     expect(asBackup(readFileSync(output)).equals(backup)).toBe(true);
 
     const authorization = `AWS4-HMAC-SHA256 Credential=${keys.accessKeyId}/20260101/us-east-1/s3/aws4_request`;

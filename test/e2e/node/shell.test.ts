@@ -8,7 +8,7 @@ import { z } from "zod";
 import { freePort } from "../../support/free-port.ts";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 
 const script = `CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT, big INTEGER)
 INSERT INTO foo(name, big) VALUES('bolt', 9007199254740993), (NULL, -1)
@@ -47,7 +47,7 @@ function rqliteIn(tempDir: string, runtime: "node" | "bun" | "deno"): readonly s
 
 describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
   test("the shell prints the same output for a piped script as rqlite's shell", async () => {
-    const { port } = await startNode("node");
+    const { port } = await startNode(anyRuntime);
     const tempDir = workspace();
     writeFileSync(join(tempDir, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");
     const [program = "", ...args] = rqliteIn(tempDir, runtime);
@@ -105,7 +105,7 @@ describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
 test.each(runtimesFor("bun"))(
   "the shell on %s writes all output to a slow pipe, and exits when the pipe closes",
   async (runtime) => {
-    const { port } = await startNode("node");
+    const { port } = await startNode(anyRuntime);
     const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
     const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
     // A person may read for longer than a node waits for a reader of its log.
@@ -164,7 +164,7 @@ test("the shell's .sysdump writes each node's diagnostics, and the error of each
 
 test("the shell's .read runs dumps and transactions as a single connection would", async () => {
   const tempDir = workspace();
-  const { port } = await startNode("node", join(tempDir, "data"), ["-fk"]);
+  const { port } = await startNode(anyRuntime, join(tempDir, "data"), ["-fk"]);
   const files = {
     "dump.sql": `PRAGMA foreign_keys=OFF;BEGIN TRANSACTION;CREATE TABLE child(
   p NOT NULL REFERENCES parent(id) -- it's a key;

@@ -9,7 +9,7 @@ import { anyRuntime } from "../../support/tier.ts";
 const page = readFileSync(join(import.meta.dirname, "../../../docs/sql.md"), "utf8");
 
 test("what docs/sql.md lists as missing fails with the error that it names", async () => {
-  const { url } = await startNode("node");
+  const { url } = await startNode(anyRuntime);
   const execute = (...statements: string[]): Promise<string> => post(url, "/db/request", statements);
   const [, version] = /runs SQLite ([\d.]+\d)/.exec(page) ?? [];
   expect(await execute("CREATE TABLE foo(a)", "SELECT sqlite_version()")).toContain(`[["${version}.`);

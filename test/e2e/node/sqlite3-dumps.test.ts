@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
+import { anyRuntime } from "../../support/tier.ts";
 
 /** Dumps of one database (`source.sql`) by several versions of `sqlite3`, each named after its version. */
 const dir = join(import.meta.dirname, "../../fixtures/sqlite3-dumps");
@@ -21,7 +22,7 @@ async function contentOf(url: string): Promise<Record<string, unknown>> {
 test("dumps from several sqlite3 versions load with the same content as in SQLite", async () => {
   expect(dumps.length).toBeGreaterThan(3);
   for (const name of dumps) {
-    const { url } = await startNode("node");
+    const { url } = await startNode(anyRuntime);
     const answer = await fetch(`${url}/db/load`, { method: "POST", body: readFileSync(join(dir, name)) });
     expect(await answer.text(), name).not.toContain("error");
     expect(await contentOf(url), name).toEqual(content);
@@ -33,7 +34,7 @@ test("dumps from several sqlite3 versions load with the same content as in SQLit
 });
 
 test("a UTF-16 dump is converted, and a request that isn't valid UTF-8 is rejected on every route", async () => {
-  const { url } = await startNode("node");
+  const { url } = await startNode(anyRuntime);
   const send = async (path: string, body: Buffer, type = "application/json"): Promise<string> => {
     const answer = await fetch(url + path, { method: "POST", headers: { "content-type": type }, body });
     return `${answer.status} ${await answer.text()}`;

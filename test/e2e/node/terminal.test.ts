@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 
 const hasTmux = spawnSync("tmux", ["-V"]).error === undefined;
 
@@ -47,7 +47,7 @@ class Pane {
 test.runIf(hasTmux)(
   "the interactive shell supports pasting, history search, line editing and completion in a terminal",
   async () => {
-    const { port } = await startNode("node");
+    const { port } = await startNode(anyRuntime);
     for (const runtime of runtimesFor("bun")) await converse(runtime, port);
   },
 );

@@ -41,7 +41,7 @@ async function startOwner() {
   return { owner, replica, has, flags: ["-restore-from", replica, "-replicate", replica] };
 }
 
-test.each(runtimesFor("deno"))(
+test.each(runtimesFor("bun"))(
   "a node without a persistent volume takes over the replica after its predecessor stops or crashes, on %s",
   async (runtime) => {
     const { owner, flags } = await startOwner();

@@ -10,7 +10,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
 import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { firstInCi, variant } from "../../support/variants.ts";
 import { lastVersion, releaseCommits } from "./releases.ts";
 import { savedDirs, unpack } from "./saved-directories.ts";
@@ -196,7 +196,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     test("access tokens in a data directory from an earlier release keep their permissions", async () => {
       const tempDir = workspace();
       unpack(release, "secured", tempDir);
-      const node = await member("secured", "node", tempDir, hasDevice ? 19_411 : undefined);
+      const node = await member("secured", anyRuntime, tempDir, hasDevice ? 19_411 : undefined);
       await node.start(clusterKeyFlags());
       const send = (secret: string, path: string, sql: string) =>
         ask(node, path, {
@@ -224,7 +224,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     test("a provisional ticket from an earlier release stays valid unless its database was loaded", async () => {
       const tempDir = workspace();
       unpack(release, "secured", tempDir);
-      const node = await member("secured", "node", tempDir, 19_411);
+      const node = await member("secured", anyRuntime, tempDir, 19_411);
       await node.start(clusterKeyFlags());
       const retry = (name: "loaded" | "untouched") => asAdmin(node, `/db/execute?db=${name}`, provisionalWrites[name]);
       await expect(retry("loaded")).rejects.toThrow(/409 .* was carried out is unknown\n$/);
@@ -238,8 +238,8 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     test("an outbound-only replica from an earlier release follows its leader without joining again", async () => {
       const tempDir = workspace();
       for (const id of ["secured", "device"]) unpack(release, id, tempDir);
-      const hub = await member("secured", "node", tempDir, 19_411);
-      const device = await member("device", "node", tempDir);
+      const hub = await member("secured", anyRuntime, tempDir, 19_411);
+      const device = await member("device", anyRuntime, tempDir);
       await hub.start(clusterKeyFlags());
       await device.start([...clusterKeyFlags(), "-raft-non-voter", "-raft-outbound-only"]);
       await asAdmin(hub, "/db/execute?db=acme", ["INSERT INTO orders VALUES('milk')"]);
@@ -255,7 +255,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     test("a killed leader from an earlier release serves all its data without a quorum", async () => {
       const tempDir = workspace();
       unpack(release, "n1", tempDir);
-      const node = await member("n1", "node", tempDir, 19_411);
+      const node = await member("n1", anyRuntime, tempDir, 19_411);
       await node.launch();
       await eventually(() => expectContent(node, release, "cluster", "none"));
     });
@@ -268,7 +268,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
       const nodes: MemberProcess[] = [];
       for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {
         unpack(release, id, tempDir);
-        nodes.push(await member(id, "node", tempDir, http));
+        nodes.push(await member(id, anyRuntime, tempDir, http));
       }
       await Promise.all(nodes.map((node) => node.start()));
       const [first] = nodes;
@@ -287,7 +287,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
 test("a 0.3.0 data directory without its idempotency record file rebuilds the records from the log, and repeats no write", async () => {
   const [release, tempDir] = [releaseCommits["0.3.0"], workspace()];
   rmSync(join(unpack(release, "killed", tempDir), "receipts"));
-  const node = await member("killed", "node", tempDir);
+  const node = await member("killed", anyRuntime, tempDir);
   await node.start();
   const { writes } = Held.parse(contentOf(release).held?.killed);
   const areReplayed: boolean[] = [];
