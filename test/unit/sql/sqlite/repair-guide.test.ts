@@ -28,3 +28,14 @@ test.each(["UNIQUE", "NOT NULL UNIQUE"])(
     writer.close();
   },
 );
+
+test("the manual's repair keeps an AUTOINCREMENT counter", () => {
+  const table = "CREATE TABLE person(id INTEGER PRIMARY KEY AUTOINCREMENT, fax, name, email);";
+  const { writer } = database(sqlite, table);
+  rows(writer, "INSERT INTO person(id) VALUES(7), (50); DELETE FROM person WHERE id = 50");
+  const keepCounter = /`(UPDATE sqlite_sequence .*?)`/.exec(section)?.[1];
+  const adapted = repair.replace(/CREATE TABLE person.*/, table).replace("(rowid,", "(rowid, id,");
+  rows(writer, adapted.replace("COMMIT", `${keepCounter} COMMIT`));
+  expect(rows(writer, "INSERT INTO person DEFAULT VALUES RETURNING id")).toEqual([[51]]);
+  writer.close();
+});
