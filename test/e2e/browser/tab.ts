@@ -115,6 +115,10 @@ export function sharedBrowser(): (url: string, options?: BrowserContextOptions) 
     const [messages, expected]: [string[], RegExp[]] = [[], []];
     context.setDefaultTimeout(timeoutMs);
     context.on("console", (message) => messages.push(`${message.text()} ${message.location().url}`));
+    // The browser's own message has only the status.
+    context.on("response", async (response) => {
+      if (response.status() === 500) messages.push(`the node's error: ${await response.text().catch(String)}`);
+    });
     context.on("weberror", (error) => messages.push(String(error.error().stack)));
     context.on("dialog", (dialog) => {
       messages.push(`dialog: ${dialog.type()}`);
