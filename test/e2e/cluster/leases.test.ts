@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/web/client.ts";
-import { ask, eventually, later, numberOf, startCluster, write } from "../../support/cluster-fixture.ts";
+import { ask, eventually, later, numberOf, startCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { PageShell } from "../../support/page-shell.ts";
@@ -89,7 +89,7 @@ const everyDatabase = ["", "?db=acme"];
 const backupOf = async ({ url }: MemberProcess) => (await fetch(`${url}/db/backup`)).bytes();
 
 test("loading a backup neither revives nor ends a lease, even if the leader dies right afterwards", async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const follower = await cluster.follower();
   await ask(follower, "/databases/acme", { method: "POST" });
   const locks = everyDatabase.map((query) => lockAt(follower, query));
@@ -97,7 +97,8 @@ test("loading a backup neither revives nor ends a lease, even if the leader dies
   const body = await backupOf(follower);
   const held = await Promise.all(locks.map(({ grant }) => grant("1h")));
   const leader = await cluster.leader();
-  expect((await ask(follower, "/db/load", { method: "POST", body })).status).toBe(200);
+  const loaded = await ask(follower, "/db/load", { method: "POST", body });
+  expect(loaded.status, loaded.text).toBe(200);
   await leader.kill();
   for (const [at, lock] of locks.entries()) {
     await eventually(async () => expect(await lock.renew(held[at] ?? 0)).toBe(200));
