@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { eventually, numberOf, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
+import { eventually, numberOf, sharedCluster, startCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../../support/failover-gap.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import { variant } from "../../support/variants.ts";
 
 const runs = 3;
 /** Half of the timeout after which followers would detect the failure from missing heartbeats. */
@@ -43,4 +44,20 @@ describe("leader failover under write load", () => {
     // Below 100 ms on an idle machine.
     expect(Math.min(...found.map(({ gapMs }) => gapMs))).toBeLessThan(gapMsMax);
   });
+});
+
+variant("a follower that has missed a load doesn't wait for the dead leader's file", async () => {
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
+  const [leader, successor, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
+  await write(leader, "CREATE TABLE t(x)", "INSERT INTO t VALUES(1)");
+  const body = await (await fetch(`${leader.url}/db/backup`)).bytes();
+  await write(leader, "DELETE FROM t");
+  // Its socket holds the entry, but the file is sent only on request.
+  late.pause();
+  expect((await fetch(`${leader.url}/db/load`, { method: "POST", body })).status).toBe(200);
+  await leader.kill();
+  late.resume();
+  await write(successor, "INSERT INTO t VALUES(2)");
+  expect(await numberOf(late, "SELECT sum(x) FROM t")).toBe(3);
+  expect(late.server.output).not.toContain("no pages came");
 });

@@ -57,7 +57,7 @@ export class ImageDownload {
 
   /** Starts a download, failing any that is in progress. */
   begin(job: ImageJob): void {
-    this.#current?.job.failed("a newer database has replaced it");
+    this.#current?.job.failed("another download has replaced it");
     this.#window = new RequestWindow();
     const id = ++this.#lastId;
     this.#progressedMs = this.#ports.clock.monotonicMs();

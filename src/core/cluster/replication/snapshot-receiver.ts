@@ -62,6 +62,8 @@ export class SnapshotReceiver {
   #fetched: FetchedSnapshot | null = null;
   /** The file of an image entry that is not stored yet. Its `image` is null during the download. */
   #entryImage: AwaitedImage | null = null;
+  /** Where the last download of a snapshot asks for its pages. */
+  #source: (EntryId & { address: string }) | null = null;
 
   constructor(ports: SnapshotReceiverPorts, events: SnapshotReceiverEvents) {
     this.#ports = ports;
@@ -83,12 +85,15 @@ export class SnapshotReceiver {
       this.#events.dispatch({ type: "peer-sending", id: message.from });
       return undefined;
     }
+    if (message.type === "install-snapshot") this.#followOffer(message.from, message.snapshot);
     if (batch === null || message.type !== "append-entries") return null;
     const [entry] = batch.images;
     if (entry === undefined) return { bytes: batch.bytes, images: [] };
     const awaited = this.#entryImage;
     if (awaited !== null && isSame(awaited.entry, entry)) {
-      return awaited.image === null ? undefined : { bytes: batch.bytes, images: [awaited.image] };
+      if (awaited.image !== null) return { bytes: batch.bytes, images: [awaited.image] };
+      // A new leader may need this node to commit anything, so it takes over a download that the old one no longer serves.
+      if (awaited.isArriving || message.term <= awaited.term) return undefined;
     }
     // An earlier image must be stored first, or the two downloads would keep restarting each other.
     if (this.#events.continuesLog(message)) this.#fetchImage(message, entry);
@@ -141,9 +146,12 @@ export class SnapshotReceiver {
       `fetching snapshot of ${from} at index ${index}: ${shape.pageCount} pages of ${shape.pageSize} bytes`,
     );
     this.#dropEntryImage();
+    const source = { index, term, address };
+    this.#source = source;
     this.#download.begin({
       shape,
-      request: async (ask) => this.#chunkOf(await network.call(address, "snapshot-ask", { index, ask }, chunkOptions)),
+      request: async (ask) =>
+        this.#chunkOf(await network.call(source.address, "snapshot-ask", { index, ask }, chunkOptions)),
       fetched: (image) => ended(done({ shape, image, receipts })),
       failed: missed,
       progressed: (percent) => this.#events.log(`fetching snapshot of ${from} at index ${index}: ${percent}%`),
@@ -160,6 +168,12 @@ export class SnapshotReceiver {
 
   discard({ index }: Snapshot): void {
     if (this.#fetched?.shape.index === index) this.#drop();
+  }
+
+  /** Raft starts no second download if a new leader offers the same snapshot, although the old leader may be dead. */
+  #followOffer(from: NodeId, { index, term }: EntryId): void {
+    const source = this.#source;
+    if (source?.index === index && source.term === term) source.address = this.#ports.addressOf(from) ?? source.address;
   }
 
   /** Raft would reject such a message, and the leader would send the entries after the image again and again during the download. */

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { SnapshotReceiver } from "../../../../src/core/cluster/replication/snapshot-receiver.ts";
-import type { AppendEntries } from "../../../../src/core/consensus/raft/mod.ts";
-import type { EntryPayload } from "../../../../src/core/peers/transport/mod.ts";
+import type { AppendEntries, InstallSnapshot } from "../../../../src/core/consensus/raft/mod.ts";
+import type { EntryPayload, PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
 import type { ImageEntry } from "../../../../src/core/storage/files/mod.ts";
 import type { ToBackground } from "../../../../src/core/storage/work/mod.ts";
 import { compression } from "../../../../src/runtime/shared/compression.ts";
@@ -35,6 +35,8 @@ function loadAt(index: number): [AppendEntries, EntryPayload] {
 class Follower {
   lastIndex: LogIndex;
   readonly #sent: ToBackground[] = [];
+  /** The address of each request for pages so far. None gets through. */
+  readonly called: string[] = [];
   readonly receiver: SnapshotReceiver;
 
   constructor(lastIndex: number) {
@@ -44,8 +46,14 @@ class Follower {
         clock: { nowMs: () => 0, monotonicMs: () => 0 },
         timers: { soon: () => undefined, after: () => () => undefined },
         compression,
-        network: { call: () => new Promise(() => undefined) },
-        addressOf: () => "n1:4002",
+        network: {
+          call: (async (address: string, name: string) => {
+            if (name === "snapshot-describe") return { type: "answered", value: { pageSize: 4096, pageCount: 1 } };
+            if (name.endsWith("-ask")) this.called.push(address);
+            return { type: "unsent", reason: "connection refused" };
+          }) as PeerNetwork["call"],
+        },
+        addressOf: (id) => `${id}:4002`,
       },
       {
         continuesLog: ({ prevLogIndex }) => prevLogIndex <= this.lastIndex,
@@ -54,6 +62,11 @@ class Follower {
         log: () => undefined,
       },
     );
+  }
+
+  requestPages(id: number): Promise<void> {
+    this.receiver.receive({ type: "fetch-ask", id, ask: { first: 1, hashes: new BigUint64Array() }, busyMs: 0 });
+    return new Promise((resolve) => setImmediate(resolve));
   }
 
   /** Index of the loaded database of each download so far. */
@@ -77,4 +90,33 @@ test("a follower downloads the database files of two log entries that load a dat
   follower.lastIndex = logIndex(39);
   expect(receiver.bodiesFor(...second)).toBeUndefined();
   expect(follower.begun).toEqual([25, 40]);
+});
+
+test("a follower gets a loaded database from the new leader as soon as the old one fails to send it", async () => {
+  const follower = new Follower(24);
+  const { receiver } = follower;
+  const [ofOldLeader, batch] = loadAt(25);
+  const ofNewLeader = { ...ofOldLeader, from: nodeId("n3"), term: term(4) };
+  for (const message of [ofOldLeader, ofNewLeader]) receiver.bodiesFor(message, batch);
+  await follower.requestPages(1);
+  receiver.bodiesFor(ofOldLeader, batch);
+  expect(follower.begun).toEqual([25]);
+
+  receiver.bodiesFor(ofNewLeader, batch);
+  await follower.requestPages(2);
+  expect(follower.called).toEqual(["n1:4002", "n3:4002"]);
+  receiver.bodiesFor(ofOldLeader, batch);
+  expect(follower.begun).toEqual([25, 25]);
+});
+
+test("a follower continues a snapshot's download at a new leader that offers the same one", async () => {
+  const follower = new Follower(0);
+  const offerOf = (from: string, index: number) =>
+    ({ type: "install-snapshot", from, snapshot: { index, term: 3 } }) as InstallSnapshot;
+  await follower.receiver.download(n1, offerOf("n1", 25).snapshot, null, () => undefined);
+  for (const offer of [offerOf("n1", 25), offerOf("n4", 24), offerOf("n3", 25)]) {
+    follower.receiver.bodiesFor(offer, null);
+    await follower.requestPages(1);
+  }
+  expect(follower.called).toEqual(["n1:4002", "n1:4002", "n3:4002"]);
 });
