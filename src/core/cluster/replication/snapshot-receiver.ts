@@ -1,7 +1,7 @@
 import { assert, done, failed, isBytes, type NodeId, type Outcome, present, type Term } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
-import type { AppendEntries, EntryId, Message, Snapshot } from "../../consensus/raft/mod.ts";
+import type { AppendEntries, EntryId, InstallSnapshot, Message, Snapshot } from "../../consensus/raft/mod.ts";
 import type { CallResult, EntryPayload, PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Clock, Compression, Timers } from "../../ports/mod.ts";
 import type { CheckedImage, ImageEntry, SnapshotShape } from "../../storage/files/mod.ts";
@@ -62,8 +62,9 @@ export class SnapshotReceiver {
   #fetched: FetchedSnapshot | null = null;
   /** The file of an image entry that is not stored yet. Its `image` is null during the download. */
   #entryImage: AwaitedImage | null = null;
-  /** Where the last download of a snapshot asks for its pages. */
-  #source: (EntryId & { address: string }) | null = null;
+  /** The newest leader's last offer of a snapshot. */
+  #offer: InstallSnapshot | null = null;
+  #fetchCount = 0;
 
   constructor(ports: SnapshotReceiverPorts, events: SnapshotReceiverEvents) {
     this.#ports = ports;
@@ -85,14 +86,14 @@ export class SnapshotReceiver {
       this.#events.dispatch({ type: "peer-sending", id: message.from });
       return undefined;
     }
-    if (message.type === "install-snapshot") this.#followOffer(message.from, message.snapshot);
+    if (message.type === "install-snapshot" && message.term >= (this.#offer?.term ?? 0)) this.#offer = message;
     if (batch === null || message.type !== "append-entries") return null;
     const [entry] = batch.images;
     if (entry === undefined) return { bytes: batch.bytes, images: [] };
     const awaited = this.#entryImage;
     if (awaited !== null && isSame(awaited.entry, entry)) {
       if (awaited.image !== null) return { bytes: batch.bytes, images: [awaited.image] };
-      // A new leader may need this node to commit anything, so it takes over a download that the old one no longer serves.
+      // If the old leader no longer serves the file, resume from the new one, which may need this node to commit anything.
       if (awaited.isArriving || message.term <= awaited.term) return undefined;
     }
     // An earlier image must be stored first, or the two downloads would keep restarting each other.
@@ -109,12 +110,15 @@ export class SnapshotReceiver {
 
   /** Downloads the snapshot that the leader `from` offers, and then dispatches `snapshot-fetched` or `snapshot-missed`. */
   fetchSnapshot(from: NodeId, snapshot: Snapshot): void {
+    const attempt = ++this.#fetchCount;
     void this.download(from, snapshot, null, (fetched) => {
       if (fetched.ok) {
         this.#drop();
         this.#fetched = fetched.value;
         this.#events.log(`snapshot at index ${snapshot.index} fetched`);
       } else this.#events.log(`snapshot of ${from} at index ${snapshot.index} missed: ${fetched.error}`);
+      // Raft would blame the failure on a later download of the same snapshot, and replace that one in turn.
+      if (!fetched.ok && attempt < this.#fetchCount) return;
       this.#events.dispatch({ type: fetched.ok ? "snapshot-fetched" : "snapshot-missed", snapshot });
     });
   }
@@ -146,12 +150,11 @@ export class SnapshotReceiver {
       `fetching snapshot of ${from} at index ${index}: ${shape.pageCount} pages of ${shape.pageSize} bytes`,
     );
     this.#dropEntryImage();
-    const source = { index, term, address };
-    this.#source = source;
+    // Copies that Raft has not asked for have a signal, and stay with their source.
+    const source = (): string => (signal === null ? (this.#offeredAt({ index, term }) ?? address) : address);
     this.#download.begin({
       shape,
-      request: async (ask) =>
-        this.#chunkOf(await network.call(source.address, "snapshot-ask", { index, ask }, chunkOptions)),
+      request: async (ask) => this.#chunkOf(await network.call(source(), "snapshot-ask", { index, ask }, chunkOptions)),
       fetched: (image) => ended(done({ shape, image, receipts })),
       failed: missed,
       progressed: (percent) => this.#events.log(`fetching snapshot of ${from} at index ${index}: ${percent}%`),
@@ -170,10 +173,13 @@ export class SnapshotReceiver {
     if (this.#fetched?.shape.index === index) this.#drop();
   }
 
-  /** Raft starts no second download if a new leader offers the same snapshot, although the old leader may be dead. */
-  #followOffer(from: NodeId, { index, term }: EntryId): void {
-    const source = this.#source;
-    if (source?.index === index && source.term === term) source.address = this.#ports.addressOf(from) ?? source.address;
+  /**
+   * Returns the address of the newest leader if it offers this snapshot, because the one that began to send it may be dead. All nodes have the
+   * same pages at an entry, and the complete file must match the checksum.
+   */
+  #offeredAt({ index, term }: EntryId): string | null {
+    const offer = this.#offer;
+    return offer?.snapshot.index === index && offer.snapshot.term === term ? this.#ports.addressOf(offer.from) : null;
   }
 
   /** Raft would reject such a message, and the leader would send the entries after the image again and again during the download. */

@@ -31,12 +31,16 @@ function loadAt(index: number): [AppendEntries, EntryPayload] {
   return [message, { bytes: new Uint8Array(10), images: [image] }];
 }
 
+const offerOf = (from: string, index: number, leaderTerm = 3) =>
+  ({ type: "install-snapshot", from, term: leaderTerm, snapshot: { index, term: 3 } }) as InstallSnapshot;
+
 /** A node whose log ends at `lastIndex`. */
 class Follower {
   lastIndex: LogIndex;
   readonly #sent: ToBackground[] = [];
   /** The address of each request for pages so far. None gets through. */
   readonly called: string[] = [];
+  readonly dispatched: string[] = [];
   readonly receiver: SnapshotReceiver;
 
   constructor(lastIndex: number) {
@@ -58,7 +62,7 @@ class Follower {
       {
         continuesLog: ({ prevLogIndex }) => prevLogIndex <= this.lastIndex,
         toBackground: (message) => this.#sent.push(message),
-        dispatch: () => undefined,
+        dispatch: ({ type }) => this.dispatched.push(type),
         log: () => undefined,
       },
     );
@@ -111,12 +115,21 @@ test("a follower gets a loaded database from the new leader as soon as the old o
 
 test("a follower continues a snapshot's download at a new leader that offers the same one", async () => {
   const follower = new Follower(0);
-  const offerOf = (from: string, index: number) =>
-    ({ type: "install-snapshot", from, snapshot: { index, term: 3 } }) as InstallSnapshot;
   await follower.receiver.download(n1, offerOf("n1", 25).snapshot, null, () => undefined);
-  for (const offer of [offerOf("n1", 25), offerOf("n4", 24), offerOf("n3", 25)]) {
+  for (const offer of [offerOf("n1", 25), offerOf("n4", 24, 4), offerOf("n3", 25, 5), offerOf("n1", 25)]) {
     follower.receiver.bodiesFor(offer, null);
     await follower.requestPages(1);
   }
-  expect(follower.called).toEqual(["n1:4002", "n1:4002", "n3:4002"]);
+  expect(follower.called).toEqual(["n1:4002", "n1:4002", "n3:4002", "n3:4002"]);
+});
+
+test("Raft hears only of the last download if it asks for a snapshot twice, as it may after a recovery", async () => {
+  const { receiver, dispatched } = new Follower(0);
+  for (const { from, snapshot } of [offerOf("n1", 25), offerOf("n3", 25, 4)]) {
+    receiver.fetchSnapshot(from, snapshot);
+    await new Promise(setImmediate);
+  }
+  expect(dispatched).toEqual([]);
+  receiver.receive({ type: "fetch-failed", id: 2, reason: "the disk is full" });
+  expect(dispatched).toEqual(["snapshot-missed"]);
 });
