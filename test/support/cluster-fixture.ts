@@ -9,7 +9,7 @@ import { pauseBetweenPolls } from "./polling.ts";
 import type { RuntimeName } from "./server-process.ts";
 import { anyRuntime } from "./tier.ts";
 
-/** Two runtimes, so that each leads the other at times. */
+/** In the full tier, these are two runtimes, so that each leads the other at times. */
 export const threeNodes: readonly RuntimeName[] = [anyRuntime, "bun", "bun"];
 
 function newTempDir(): string {

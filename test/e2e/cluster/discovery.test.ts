@@ -119,7 +119,11 @@ describe.runIf(canUnshare)("discovery through a DNS server", () => {
     if (dns === null) return skip("the port of name servers is taken");
     onTestFinished(() => dns.close());
     const flags = ["-disco-mode", "dns-srv", "-disco-config", '{"name":"quolite","service":"raft"}'];
-    const cluster = await idleCluster([...threeNodes, "deno"], [...flags, "-bootstrap-expect", "3"], asking(dns));
+    const cluster = await idleCluster(
+      ["node", "bun", "bun", "deno"],
+      [...flags, "-bootstrap-expect", "3"],
+      asking(dns),
+    );
     const [first, second, third, fourth] = cluster.nodes;
     if (first === undefined || second === undefined || third === undefined || fourth === undefined) throw new Error();
     dns.hosts.set("host.quolite.test", ["127.0.0.1"]);

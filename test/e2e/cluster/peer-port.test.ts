@@ -12,7 +12,7 @@ import {
   preamble,
   unpackHead,
 } from "../../../src/core/peers/wire/mod.ts";
-import { eventually, later, numberOf, sharedCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
+import { eventually, later, numberOf, sharedCluster, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
@@ -86,7 +86,7 @@ const rng = (count: number): Uint8Array => {
 };
 
 describe("the Raft port", () => {
-  const shared = sharedCluster(threeNodes, longRaftTimeouts);
+  const shared = sharedCluster(["node", "bun", "bun"], longRaftTimeouts);
 
   test("the Raft port closes connections that send malformed data, and the cluster keeps accepting writes", async () => {
     const { cluster } = shared;

@@ -15,7 +15,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { anyRuntime, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 
 const fixtures = join(import.meta.dirname, "../../fixtures/tls");
@@ -90,7 +90,7 @@ describe("TLS between nodes", () => {
   variant(
     "a node verifies a peer's certificate against the dialled host, or against -node-verify-server-name",
     async () => {
-      const cluster = await startCluster([anyRuntime, "bun"], [...shows("node"), ...trusts(), ...longRaftTimeouts]);
+      const cluster = await startCluster(["node", "bun"], [...shows("node"), ...trusts(), ...longRaftTimeouts]);
       const first = cluster.node(1);
       await write(first, table);
       const third = await cluster.add("bun");
@@ -113,17 +113,14 @@ describe("TLS between nodes", () => {
     const join1 = ["-join", first.raftAddress, ...attempts];
     const { code, output } = await refusedStart(second, join1);
     expect([code, output]).toEqual([1, expect.stringMatching(/x509: certificate .*(?:name|SAN)/i)]);
-    const careless = await startCluster(
-      [anyRuntime, "bun"],
-      [...shows("unnamed"), "-node-no-verify", ...longRaftTimeouts],
-    );
+    const careless = await startCluster(["node", "bun"], [...shows("unnamed"), "-node-no-verify", ...longRaftTimeouts]);
     await write(await careless.leader(), table);
     await expectSame(careless, ["n1", "n2"]);
   });
 
   variant("a connecting peer's certificate must have the common name in -node-verify-common-name", async () => {
     const flags = [...shows("node"), ...mutual, "-node-verify-common-name", "node-1", ...longRaftTimeouts];
-    const cluster = await startCluster([anyRuntime, "bun"], flags);
+    const cluster = await startCluster(["node", "bun"], flags);
     const first = cluster.node(1);
     await write(first, table);
     const third = await cluster.add("bun");
@@ -138,7 +135,7 @@ describe("TLS between nodes", () => {
   });
 
   test("a join between a plaintext node and a TLS node fails, and both clusters keep working", async () => {
-    const secured = await startCluster([anyRuntime], [...shows("node"), ...mutual]);
+    const secured = await startCluster(["node"], [...shows("node"), ...mutual]);
     const plain = await startCluster(["bun"]);
     const [safe, open] = [secured.node(1), plain.node(1)];
     const joiner = await plain.add("bun");

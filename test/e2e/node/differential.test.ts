@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { generateStatement, Rng, schema } from "../../support/generated-sql.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
-import { anyRuntime } from "../../support/tier.ts";
+import { anyRuntime, firstSeed as seed } from "../../support/tier.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
 
 const statementsPerRequest = 25;

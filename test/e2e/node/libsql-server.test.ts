@@ -9,7 +9,6 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { adminSecret, keyFile } from "../../support/fixed-key.ts";
 import { startNode } from "../../support/node-fixture.ts";
 import { pinnedCodesHash, pinnedCodesSql } from "../../support/sample-vectors.ts";
-import { anyRuntimes } from "../../support/tier.ts";
 
 const users = join(import.meta.dirname, "../../fixtures/public-status.json");
 
@@ -52,7 +51,10 @@ async function increment(node: MemberProcess, begin: string) {
 }
 
 describe("a cluster with -http-db-domain and -tx-immediate", () => {
-  const shared = sharedCluster(anyRuntimes, ["-http-db-domain", "db.test", "-tx-immediate", "-http-threads", "1"]);
+  const shared = sharedCluster(
+    ["node", "bun", "deno"],
+    ["-http-db-domain", "db.test", "-tx-immediate", "-http-threads", "1"],
+  );
   let node: MemberProcess;
   beforeAll(async () => {
     node = await shared.cluster.follower();

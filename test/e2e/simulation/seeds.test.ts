@@ -150,12 +150,11 @@ test.each([
 ])("simulated %s", async (_, flag, kind) => {
   const violations: SeedResult["violation"][] = [];
   const overrides = { ...quietly.overrides, ...kind };
-  const count = isFullTier ? 2 : 1;
-  await runInProcess(program, { ...quietly, first: 4, count, stride: 1, overrides }, ({ violation }) => {
+  await runInProcess(program, { ...quietly, first: 4, count: 2, stride: 1, overrides }, ({ violation }) => {
     violations.push(violation);
     return "go on";
   });
-  expect(violations, `npm run sim -- ${flag} --from 4 --seeds ${count}`).toEqual(Array(count).fill(null));
+  expect(violations, `npm run sim -- ${flag} --from 4 --seeds 2`).toEqual([null, null]);
 });
 
 test("generated SQL gets the answers of plain SQLite, and reaches the rare paths", { timeout: 1_800_000 }, async () => {
