@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, type TestContext, test } from "vitest";
 import {
@@ -16,7 +16,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { MemberProcess } from "../../support/cluster-process.ts";
 import { delayingSyncs, hangSyncs } from "../../support/hung-disk.ts";
-import { raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
 import { variant } from "../../support/variants.ts";
 
@@ -161,4 +161,16 @@ test("a follower without disk space for the leader's snapshot is not ready until
   expect([await readiness(replica), await reason()]).toEqual(["200 [+]db ok", "{}"]);
   expect(await metric(replica, "quolite_disk_free_bytes")).toBeGreaterThan(100_000_000);
   expect(await metric(replica, "quolite_disk_size_bytes")).toBe(192 * 1024 * 1024);
+});
+
+test("no node keeps the database files that loads have replaced", async () => {
+  const cluster = await startCluster(["bun", "bun"], longRaftTimeouts);
+  const leader = await cluster.leader();
+  await write(leader, "CREATE TABLE t(x)");
+  const body = await (await fetch(`${leader.url}/db/backup`)).bytes();
+  for (let loads = 0; loads < 2; loads++) {
+    expect((await fetch(`${leader.url}/db/load`, { method: "POST", body })).status).toBe(200);
+    for (const { dir } of cluster.nodes)
+      await expect.poll(() => readdirSync(dir).filter((name) => name.endsWith(".sqlite"))).toHaveLength(1);
+  }
 });

@@ -133,6 +133,8 @@ export class Replication {
   #clusterId: string | null;
   #firstMembership: IndexedConfiguration = { index: logIndex(0), configuration: noConfiguration };
   #lastPin = 0;
+  /** The last image entry that a leader has sent, until that index is committed. */
+  #imageIndex: LogIndex | null = null;
 
   /** Handlers for the engine thread's messages about replication. */
   readonly fromEngine = {
@@ -287,6 +289,10 @@ export class Replication {
     this.committedLog.committed();
     this.rows.commit(through);
     this.committedEntries.committed();
+    if (this.#imageIndex === null || through < this.#imageIndex) return;
+    // Only a checkpoint frees the database that a load has replaced, and the load's small entry doesn't make one due.
+    this.#imageIndex = null;
+    this.#host.dispatch({ type: "checkpoint", request: null });
   }
 
   /** Records entries that the engine has appended (see `UncommittedItems.logged`). */
@@ -320,7 +326,8 @@ export class Replication {
         const { jobId, truncateFrom, from } = effect;
         if (truncateFrom !== null) this.#truncate(jobId, truncateFrom);
         this.#sender.clearCache();
-        const { bytes, images } = this.#receiver.takeBodies(effect.bodies);
+        const { bytes, images, imageIndex } = this.#receiver.takeBodies(effect.bodies);
+        this.#imageIndex = imageIndex ?? this.#imageIndex;
         host.toEngine({ type: "append-entries", jobId, truncateFrom, from, bytes, images }, [bytes.buffer]);
         break;
       }

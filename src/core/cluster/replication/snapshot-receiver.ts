@@ -1,4 +1,14 @@
-import { assert, done, failed, isBytes, type NodeId, type Outcome, present, type Term } from "../../base/mod.ts";
+import {
+  assert,
+  done,
+  failed,
+  isBytes,
+  type LogIndex,
+  type NodeId,
+  type Outcome,
+  present,
+  type Term,
+} from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { AppendEntries, EntryId, InstallSnapshot, Message, Snapshot } from "../../consensus/raft/mod.ts";
@@ -13,6 +23,8 @@ import { ImageDownload } from "./image-download.ts";
 interface StoredBodies {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly images: readonly CheckedImage[];
+  /** The index of the image entry, if there is one. */
+  readonly imageIndex?: LogIndex;
 }
 
 interface SnapshotReceiverPorts {
@@ -92,7 +104,7 @@ export class SnapshotReceiver {
     if (entry === undefined) return { bytes: batch.bytes, images: [] };
     const awaited = this.#entryImage;
     if (awaited !== null && isSame(awaited.entry, entry)) {
-      if (awaited.image !== null) return { bytes: batch.bytes, images: [awaited.image] };
+      if (awaited.image !== null) return { bytes: batch.bytes, images: [awaited.image], imageIndex: entry.index };
       // If the old leader no longer serves the file, resume from the new one, which may need this node to commit anything.
       if (awaited.isArriving || message.term <= awaited.term) return undefined;
     }
