@@ -41,7 +41,7 @@ async function rustExample(): Promise<string> {
   const dir = await cachedDir(`rust-pets-${hash("sha1", setUp + program)}`, async (to) => {
     await run(["sh", "-ec", setUp], {}, to);
     writeFileSync(join(to, "pets/src/main.rs"), program);
-    await run(["cargo", "build"], {}, join(to, "pets"), 600_000);
+    await run(["cargo", "build"], {}, join(to, "pets"), 1_800_000);
   });
   return join(dir, "pets/target/debug/pets");
 }
@@ -49,7 +49,7 @@ async function rustExample(): Promise<string> {
 // With an empty cache, this build alone can outlast a test's time limit.
 beforeAll(async () => {
   if (isFullTier) await rustExample();
-}, 900_000);
+}, 2_100_000);
 
 test("the README's program for the library runs", () => {
   const dir = workspace();
