@@ -7,6 +7,7 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseClusterKeys } from "../../../src/core/auth/key-derivation.ts";
 import { eventually, sharedCluster, startCluster } from "../../support/cluster-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { anyRuntime, anyRuntimes } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
 
@@ -58,7 +59,7 @@ function edited(bytes: Uint8Array, sql: string): Buffer {
 }
 
 describe("access tokens", () => {
-  const shared = sharedCluster(anyRuntimes, flags);
+  const shared = sharedCluster(anyRuntimes, [...flags, ...longRaftTimeouts]);
   const follower = () => shared.cluster.follower();
   const statuses = (secret: string, query = "") =>
     Promise.all(shared.cluster.up.map((node) => statusOf(node, secret, query)));
