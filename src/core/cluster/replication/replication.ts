@@ -290,9 +290,8 @@ export class Replication {
     this.rows.commit(through);
     this.committedEntries.committed();
     if (this.#imageIndex === null || through < this.#imageIndex) return;
-    // Only a checkpoint frees the database that a load has replaced, and the load's small entry doesn't make one due.
     this.#imageIndex = null;
-    this.#host.dispatch({ type: "checkpoint", request: null });
+    this.#host.dispatch({ type: "database-replaced" });
   }
 
   /** Records entries that the engine has appended (see `UncommittedItems.logged`). */

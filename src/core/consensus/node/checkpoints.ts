@@ -30,7 +30,7 @@ export class Checkpoints {
   #planned = { logBytes: 0, commitIndex: logIndex(0), upTo: logIndex(0) };
   /** True if a pinned snapshot held the last attempt back, so that unpinning retries it. */
   #isDelayedByRead = false;
-  /** True if a snapshot was installed after the running checkpoint began, so that another must follow. */
+  /** True if the database was replaced after the running checkpoint began, so that another must follow. */
   #isOvertaken = false;
   readonly #pins = new Map<number, LogIndex>();
   /** For each reader, the index up to which it has dropped page versions. */
@@ -108,6 +108,10 @@ export class Checkpoints {
         this.#pagesIndex = this.#commitIndex;
         this.start(effects);
         break;
+      case "database-replaced":
+        this.#isOvertaken = this.running;
+        this.start(effects);
+        break;
       case "checkpoint-due":
         this.#due(effects);
         break;
@@ -148,12 +152,6 @@ export class Checkpoints {
   /** Starts a checkpoint if there are changes to copy and none is running. */
   start(effects: NodeEffect[]): void {
     if (this.#step === "none" && this.hasChanges) this.#start(effects);
-  }
-
-  /** Only a checkpoint saves a snapshot's receipts, and frees the space of the old database and log. */
-  snapshotInstalled(effects: NodeEffect[]): void {
-    this.#isOvertaken = this.running;
-    this.start(effects);
   }
 
   /** Checkpoints everything committed so far. The result arrives as `answer-checkpoint`. */

@@ -302,7 +302,7 @@ export class ClusterNode {
         return;
       case "restored":
         this.#log.restored(event);
-        this.#checkpoints.snapshotInstalled(this.#effects);
+        this.#checkpoints.handle({ type: "database-replaced" }, this.#effects);
         return;
       default:
         this.#step(event);

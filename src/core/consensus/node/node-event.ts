@@ -88,6 +88,8 @@ export type CheckpointEvent =
   | { readonly type: "checkpoint"; readonly request: RequestId | null }
   /** Requests a checkpoint even if no page has changed, in order to remove the committed entries from the log. */
   | { readonly type: "checkpoint-forced" }
+  /** A load or a snapshot has replaced the database. Only a checkpoint frees the old one's space, and saves a snapshot's receipts. */
+  | { readonly type: "database-replaced" }
   /** The `-raft-snap-int` interval has elapsed. */
   | { readonly type: "checkpoint-due" }
   /** `index` is null if there is nothing to copy. */

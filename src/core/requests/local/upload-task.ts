@@ -153,7 +153,7 @@ export class UploadTask extends Task {
     }
     const end = await this.#ended.promise;
     // A checkpoint turns the image into `db.sqlite`. The client does not wait for that.
-    if (end.type === "installed") this.#host.dispatch({ type: "checkpoint", request: null });
+    if (end.type === "installed") this.#host.dispatch({ type: "database-replaced" });
     return end;
   }
 

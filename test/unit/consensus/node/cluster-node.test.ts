@@ -251,6 +251,18 @@ describe("checkpoints", () => {
     ]);
   });
 
+  test("a load that commits during a checkpoint gets its own", () => {
+    const harness = written(2);
+    harness.write();
+    harness.endTurn();
+    harness.give({ type: "checkpoint", request: null });
+    harness.stepEngine();
+    harness.give({ type: "database-replaced" });
+    expect(harness.all("plan-checkpoint")).toMatchObject([{ upTo: 3 }]);
+    harness.settle();
+    expect(harness.all("plan-checkpoint")).toMatchObject([{ upTo: 3 }, { upTo: 4 }]);
+  });
+
   test("a checkpoint starts at the periodic check after enough entries, or immediately after enough log bytes", () => {
     const harness = written(6);
     harness.give({ type: "checkpoint-due" });
