@@ -88,6 +88,8 @@ export interface RequestOptions extends ForwardCall {
   readonly level: ReadLevel;
   /** Set by a forwarding node for a stream request that must run in a session. */
   readonly isForSession?: boolean;
+  /** Set by a forwarding node that will send this stream request again with `isForSession` if the leader asks for that. */
+  readonly mayMove?: boolean;
   /** Maximum staleness. 0 means unlimited, and a negative value treats all data as stale. */
   readonly freshnessMs: number;
   readonly freshnessStrict: boolean;

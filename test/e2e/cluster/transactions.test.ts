@@ -160,10 +160,13 @@ test("a libSQL script that fails inside its transaction leaves that transaction 
   // No keyword shows that the last statement commits.
   const afterRollback = ["BEGIN", "INSERT OR ROLLBACK INTO t(rowid) VALUES(1)", "INSERT INTO t VALUES(1000)"];
   expect(await client.send(...afterRollback.map((sql) => execute(sql)))).toEqual([expect.stringContaining("UNIQUE")]);
-  // Only the writer stores keys, so a request that depends on its key is refused.
+  // Only the writer stores keys, so that statement is refused in a request with a key.
   const headers = { "Idempotency-Key": "after-rollback", "Idempotency-Seq": "1" };
   const keyed = new StreamClient((path, init) => fetch(`${follower?.url}${path}`, { ...init, headers }));
-  await expect(keyed.send(...afterRollback.map((sql) => execute(sql)))).rejects.toThrow("leave the key out");
+  expect(await keyed.send(...afterRollback.map((sql) => execute(sql)))).toEqual([
+    expect.stringContaining("UNIQUE"),
+    expect.stringContaining("needs a request of its own"),
+  ]);
   expect(await numberOf(leader, "SELECT sum(x) FROM t")).toBe(1111);
   // The follower's own reader finds that this one stays open.
   await client.send({ type: "execute", stmt: { sql_id: 1 } });

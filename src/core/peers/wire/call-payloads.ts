@@ -478,13 +478,18 @@ const readForwardAttempt = (reader: HeadReader): ForwardAttempt | null =>
   });
 
 const limitCount = resultLimitMax + 1;
+/** The place above the other packed options, which releases up to 0.6.0 ignore. */
+const mayMoveMark = 2 * limitCount ** 2;
 
 /**
- * Packs three options into one number that is 0 or negative. Older nodes reject extra fields but ignore this one, which used to hold the
+ * Packs four options into one number that is 0 or negative. Older nodes reject extra fields but ignore this one, which used to hold the
  * number of retries. Give each option its own field in the next protocol version.
  */
-const packResultForm = ({ exact, rowsMax, valueBytesMax }: StatementOptions): number =>
-  0 - ((valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0));
+function packOptions({ exact, rowsMax, valueBytesMax }: StatementOptions, mayMove = false): number {
+  const packed = (valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0);
+  // The mark doesn't fit beside a `valueBytesMax` above 40 million. The leader then answers as it does to an older node.
+  return 0 - (mayMove && Number.isSafeInteger(packed + mayMoveMark) ? packed + mayMoveMark : packed);
+}
 
 /**
  * Freshness is irrelevant on the leader, so older nodes ignore that field. It carries a database's identity instead, as an offset from this
@@ -495,7 +500,7 @@ const markOrigin = -(2 ** 50);
 function writeForwardedOptions({ options, ...asked }: ForwardedOptions, isExtensible = false): readonly HeadValue[] {
   return [
     asked.timeoutMs,
-    packResultForm(options),
+    packOptions(options, asked.mayMove),
     asked.isForSession === true ? "strong" : asked.level,
     options.identity === undefined ? asked.freshnessMs : markOrigin + options.identity,
     asked.freshnessStrict,
@@ -520,6 +525,7 @@ function readForwardedOptions(reader: HeadReader): ForwardedOptions {
   return {
     timeoutMs,
     level,
+    ...(packed >= mayMoveMark && { mayMove: true }),
     freshnessMs: hasIdentity ? 0 : freshnessMs,
     freshnessStrict: reader.flag(),
     linearizableTimeoutMs: reader.number(),

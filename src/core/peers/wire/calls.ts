@@ -49,6 +49,7 @@ export interface ForwardedOptions {
   readonly options: StatementOptions;
   readonly level: "none" | "weak" | "strong" | "auto" | "linearizable";
   readonly isForSession?: boolean;
+  readonly mayMove?: boolean;
   readonly freshnessMs: number;
   readonly freshnessStrict: boolean;
   readonly linearizableTimeoutMs: number;

@@ -10,10 +10,10 @@ import {
   forSession,
   hasKey,
   impatient,
-  isOfStream,
   isRetryable,
-  keyInSession,
   mayCommit,
+  mayMove,
+  movable,
   mustMove,
   needsSession,
   summaryOfWork,
@@ -92,8 +92,7 @@ export class StatementForwarder {
   #statements(call: ServiceCall, client: Caller, isRead: boolean): Promise<Reply> {
     const isLinearizable = isRead && call.requestOptions.level === "linearizable";
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
-    if (!isOfStream(call)) return first;
-    if (hasKey(call)) return first.then((reply) => (mustMove(reply) ? keyInSession : reply));
+    if (!mayMove(call)) return first;
     // The leader never moves a write with a forward ID to a session itself, because a retry would open a second session.
     return first.then((reply) => (mustMove(reply) ? this.#forward(forSession(call), client) : reply));
   }
@@ -121,7 +120,7 @@ export class StatementForwarder {
     const isQuery = asked.endpoint === "query";
     const isOpen = needsSession(asked, summary);
     const hasBaton = isOpen && isRetryable(asked, summary);
-    const call = isOpen && !hasBaton ? forSession(asked) : asked;
+    const call = isOpen && !hasBaton ? forSession(asked) : movable(asked);
     const caller = isOpen && !isQuery ? impatient(asker) : asker;
     const write = isQuery || isOpen ? null : hasKey(asked) ? "key" : this.newWrite();
     const statements = new ForwardedStatements(this.#runners, call, caller, hasBaton ? "baton" : write);

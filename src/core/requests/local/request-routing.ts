@@ -21,7 +21,7 @@ interface WorkTerms {
   /** A read that only waits for its consistency level, and so needs no reader thread. Its reply may be empty. */
   readonly isBarrier?: boolean;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
-    Partial<Pick<RequestOptions, "timeoutMs" | "isForSession">>;
+    Partial<Pick<RequestOptions, "timeoutMs" | "isForSession" | "mayMove">>;
   /** Receives the results of live queries. The reply is empty then. */
   watched?(results: WatchedResults): void;
   /** True for a run of several live queries. */
@@ -86,6 +86,13 @@ export const mustMove = (reply: LocalReply): boolean => reply.type === "json" &&
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ endpoint, requestOptions }: NodeWork): boolean =>
   requestOptions.options.idempotencyKey !== undefined && endpoint !== "query";
+
+/** Returns whether a forwarding node sends a request again, `forSession`, after a reply that says `mustMove`. */
+export const mayMove = (work: NodeWork): boolean => isOfStream(work) && !hasKey(work);
+
+/** Marks a request for the leader if it `mayMove`. */
+export const movable = <Call extends NodeWork>(work: Call): Call =>
+  mayMove(work) ? { ...work, requestOptions: { ...work.requestOptions, mayMove: true } } : work;
 
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
 export const keyInSession = refusal(

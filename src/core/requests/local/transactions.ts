@@ -474,6 +474,7 @@ export class Transactions {
         nextBaton: `1.${next}`,
         restingBaton,
         commitsOnce,
+        mayMove: work.requestOptions.mayMove === true,
         isParallel,
         isImmediate: this.#isImmediate(work, summary),
       },

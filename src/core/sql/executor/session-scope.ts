@@ -42,6 +42,8 @@ export interface SessionOptions {
    * not commit anything before its BEGIN.
    */
   readonly commitsOnce?: boolean;
+  /** True if the request's node can send it again without `commitsOnce`. */
+  readonly mayMove?: boolean;
   /** True if `BEGIN IMMEDIATE` means `BEGIN PARALLEL` in this request (`-tx-parallel`). */
   readonly isParallel?: boolean;
   /** True if a deferred BEGIN means `BEGIN IMMEDIATE` in this request (`-tx-immediate`). */
@@ -250,13 +252,14 @@ export class SessionScope extends Scope {
 
   /**
    * Nothing may autocommit in a request that can be retried, as a write after a failed `INSERT OR ROLLBACK` would. If the request has had
-   * no effect yet, this releases the statement and halts, so that its node sends the request again as one that is never retried.
+   * no effect yet and may move, this releases the statement and halts, so that its node sends the request again as one that is never retried.
    */
   override refusal(statement: SqlStatement): Failure | null {
     const isOutside = this.#requestOptions.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
     if (isOutside && this.hasCommitted) return outsideTransaction;
-    const refusal = super.refusal(statement);
-    if (!isOutside || statement.readonly || refusal !== null) return refusal;
+    if (!isOutside || statement.readonly) return super.refusal(statement);
+    const refusal = this.#requestOptions.mayMove === true ? super.refusal(statement) : outsideTransaction;
+    if (refusal !== null) return refusal;
     statement.release();
     throw new Halt(leftOpenError);
   }

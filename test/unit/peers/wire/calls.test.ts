@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { databaseIdentity, leaseId, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { databaseIdentity, leaseId, logIndex, nodeId, resultLimitMax, term } from "../../../../src/core/base/mod.ts";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import { wireVersion } from "../../../../src/core/peers/wire/hello.ts";
 import {
@@ -431,3 +431,22 @@ test.each([
     expect(read.ok && read.value.requestOptions.isForSession).toBe(isForSession);
   },
 );
+
+test.each([
+  [0, true],
+  [40_000_000, true],
+  [resultLimitMax, undefined],
+])("a request that may move to a session keeps its result limits of %i", (limit, mayMove) => {
+  const limited = {
+    ...requestOptions,
+    options: { ...requestOptions.options, exact: true, rowsMax: limit, valueBytesMax: limit },
+  };
+  const written = writeArguments("pipeline", {
+    endpoint: "request",
+    format: "pipeline",
+    requestOptions: { ...limited, mayMove: true },
+    write: null,
+  });
+  const read = readArguments("pipeline", overTheWire(written));
+  expect(read.ok && read.value.requestOptions).toEqual({ ...limited, mayMove });
+});

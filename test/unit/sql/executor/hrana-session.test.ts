@@ -45,6 +45,7 @@ class Client {
   hasLock: boolean;
   /** Whether it only begins a transaction. */
   commitsOnce = false;
+  mayMove = false;
   /** Set if temporary objects outlive the transaction. */
   restingBaton: string | null = null;
   isResting = false;
@@ -63,10 +64,10 @@ class Client {
   }
 
   #run(endpoint: StatementEndpoint, format: BodyFormat, body: Uint8Array<ArrayBuffer>): string {
-    const { commitsOnce, restingBaton } = this;
+    const { commitsOnce, mayMove, restingBaton } = this;
     const open = { baton: "next", nextBaton: "another" };
     const batons = restingBaton === null ? open : { ...open, restingBaton };
-    const request = { endpoint, format, body, options: plainOptions, commitsOnce, ...batons };
+    const request = { endpoint, format, body, options: plainOptions, commitsOnce, mayMove, ...batons };
     let step: SessionStep = this.#session.begin(request, this.hasLock, unlimited);
     // The session releases the lock when a transaction ends, and acquires it again for the next one.
     while (step.type === "commit" || step.type === "snapshot" || (step.type === "lock" && this.hasLock)) {
@@ -196,11 +197,19 @@ test("a Hrana session limited to one commit rejects writes and BEGIN that follow
   expect(text.match(/TRANSACTION_UNSUPPORTED/g)).toHaveLength(2);
 });
 
+const writeAfterRollback = ["BEGIN", "INSERT OR ROLLBACK INTO foo(id) VALUES (1), (1)", "DELETE FROM foo"];
+
+test("a Hrana session limited to one commit rejects a write after a rollback if the request can't move", () => {
+  const client = new Client(open());
+  client.commitsOnce = true;
+  expect(client.send(writeAfterRollback)).toMatch(/UNIQUE.*needs a request of its own/);
+});
+
 test("a Hrana session limited to one commit asks for another one if a write follows a statement that has rolled back", () => {
   const client = new Client(open());
   client.commitsOnce = true;
-  const text = client.send(["BEGIN", "INSERT OR ROLLBACK INTO foo(id) VALUES (1), (1)", "DELETE FROM foo"]);
-  expect(text).toContain(leftOpenError.message);
+  client.mayMove = true;
+  expect(client.send(writeAfterRollback)).toContain(leftOpenError.message);
   expect(client.isOpen).toBe(false);
 });
 
