@@ -137,7 +137,8 @@ async function migrated(own = steps): Promise<Database> {
 const dumpAfter = async (own: string[]) => get(await migrated(own), "/db/backup?fmt=sql");
 const ownDump = await dumpAfter(steps.slice(0, 1));
 const otherDump = await dumpAfter(["CREATE TABLE towns(name)"]);
-const execute = (db: Database, sql: string) => db.fetch("/db/execute", { method: "POST", body: sql });
+const execute = (db: Database, sql: string) =>
+  db.fetch("/db/execute", { method: "POST", headers: { "Content-Type": "text/plain" }, body: sql });
 
 async function expectEachStepOnce(db: Database, from: number): Promise<void> {
   expect(await db.migrate(steps, { onWarning: expect.fail })).toEqual({ from, to: 2 });
