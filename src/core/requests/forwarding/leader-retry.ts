@@ -78,6 +78,8 @@ export async function retryAtLeader<T>(
     );
     if (attempt.type === "done") return attempt;
     if (attempt.type === "unanswered") unanswered = attempt;
+    // A leader that has forgotten the write will never know more, and a load would be sent again and again for ten minutes.
+    if (unanswered?.code === "forgotten") return { ...unanswered, type: "unknown" };
     if (signal.aborted) continue;
     const nowMs = clock.monotonicMs();
     refusedUntilMs ??= Math.min(deadlineMs, nowMs + watch.waitMsMax);

@@ -189,6 +189,15 @@ describe("a request for the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
 
+  test("a write that the leader no longer remembers has an unknown outcome at once, and is not sent again", async () => {
+    const node = new Node();
+    node.lead(n2);
+    const forgotten = { reason: "too old", code: "forgotten" } as const;
+    const end = node.run({ n2: () => ({ type: "unanswered", ...forgotten }) }, 600_000);
+    expect(await within(node, 0, end)).toEqual({ type: "unknown", ...forgotten });
+    expect(node.called).toEqual(["n2@0"]);
+  });
+
   test("a forwarded request that is aborted after a lost response has an unknown outcome", async () => {
     const node = new Node();
     node.lead(n2);
