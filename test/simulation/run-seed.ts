@@ -250,7 +250,7 @@ class Run {
     });
     const context = this.#makeContext();
     this.#context = context;
-    this.#streamClients = new StreamClients(context);
+    this.#streamClients = new StreamClients(context, this.#safety);
     this.#watchClients = new WatchClients(context, queries);
     const { uses = [] } = overrides;
     this.#watchers = sim.rng("clients of live queries").pick(uses.includes("live queries") ? [3] : [0, 0, 1, 3]);

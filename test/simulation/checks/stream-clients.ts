@@ -1,5 +1,7 @@
+import { RowDecoder } from "../../../src/core/storage/rows/mod.ts";
 import { Client, type WorkloadContext } from "../workload/workload-context.ts";
 import type { ReceivedEntries } from "./log-follower.ts";
+import type { RaftSafety } from "./raft-safety.ts";
 
 /** One line of a stream of changes. */
 interface ChangeEvent {
@@ -29,11 +31,13 @@ const decoder = new TextDecoder();
  */
 export class StreamClients {
   readonly #context: WorkloadContext;
+  readonly #safety: RaftSafety;
   /** Changes of every commit that a client has received as a whole, as JSON. */
   readonly commits = new Map<number, string>();
   readonly #stretches: Stretch[] = [];
 
-  constructor(context: WorkloadContext) {
+  constructor(context: WorkloadContext, safety: RaftSafety) {
+    this.#safety = safety;
     this.#context = context;
   }
 
@@ -100,7 +104,8 @@ export class StreamClients {
         }
         const isNext = begun === null ? index > stretch.to : index === begun.index;
         const place = `entry ${index}, row ${row}, after ${begun === null ? `entry ${stretch.to}` : `row ${nextRow}`}`;
-        context.check(isNext && row === nextRow, "streams repeat nothing and keep the order", place);
+        const isNextRow = row === nextRow || this.#areOfOtherDatabases(index, nextRow, row);
+        context.check(isNext && isNextRow, "streams repeat nothing and keep the order", place);
         begun ??= { index, events: [] };
         begun.events.push(...events);
         nextRow = more ? Number(/\.(\d+)-/.exec(id)?.[1]) : 0;
@@ -113,6 +118,16 @@ export class StreamClients {
       // Changes are recorded no longer while all are away for so long.
       await context.sim.sleep(rng.chance(0.12) ? rng.within(10_000, 20_000) : rng.within(1, 500));
     }
+  }
+
+  /** Returns whether an entry's rows from `from` up to `to` all belong to named databases, which these streams leave out. */
+  #areOfOtherDatabases(index: number, from: number, to: number): boolean {
+    const rows = this.#safety.rowsOf(index);
+    if (!(rows instanceof Uint8Array) || to < from) return false;
+    const changes = new RowDecoder(rows);
+    for (let row = 0; row < to; row++)
+      if (changes.next() === null || (row >= from && changes.database === null)) return false;
+    return true;
   }
 
   #received(index: number, text: string): void {
