@@ -43,6 +43,8 @@ export type LeaderResult<T> =
 
 /** Pause between attempts. A leader change cuts it short. */
 const pauseMs = 50;
+/** How long a write is retried that the leader has forgotten. Only another leader can know more, such as the next in a rolling restart. */
+const forgottenMsMax = 30_000;
 
 /**
  * Retries an operation until the leader has carried it out. Refused attempts are retried for about the duration of an election, so that
@@ -64,6 +66,7 @@ export async function retryAtLeader<T>(
   const leftMs = (): number => Math.max(0, deadlineMs - clock.monotonicMs());
   let unanswered = lost;
   let refusedUntilMs: number | null = null;
+  let forgottenUntilMs: number | null = null;
   for (;;) {
     const leader = await watch.leader(deadlineMs, signal);
     if (unanswered !== null && (signal.aborted || leftMs() <= 0)) return { ...unanswered, type: "unknown" };
@@ -78,12 +81,14 @@ export async function retryAtLeader<T>(
     );
     if (attempt.type === "done") return attempt;
     if (attempt.type === "unanswered") unanswered = attempt;
-    // A leader that has forgotten the write will never know more, and a load would be sent again and again for ten minutes.
-    if (unanswered?.code === "forgotten") return { ...unanswered, type: "unknown" };
     if (signal.aborted) continue;
     const nowMs = clock.monotonicMs();
     refusedUntilMs ??= Math.min(deadlineMs, nowMs + watch.waitMsMax);
     if (unanswered === null && nowMs >= refusedUntilMs) return { type: "failed", reason: attempt.reason };
+    if (attempt.type === "unanswered" && attempt.code === "forgotten") {
+      forgottenUntilMs ??= nowMs + forgottenMsMax;
+      if (nowMs >= forgottenUntilMs) return { ...attempt, type: "unknown" };
+    }
     await watch.change(Math.min(pauseMs, leftMs()), signal);
   }
 }

@@ -189,13 +189,21 @@ describe("a request for the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
 
-  test("a write that the leader no longer remembers has an unknown outcome at once, and is not sent again", async () => {
+  test("a write that the leader no longer remembers is given up after 30 seconds, however long its timeout", async () => {
     const node = new Node();
     node.lead(n2);
     const forgotten = { reason: "too old", code: "forgotten" } as const;
     const end = node.run({ n2: () => ({ type: "unanswered", ...forgotten }) }, 600_000);
-    expect(await within(node, 0, end)).toEqual({ type: "unknown", ...forgotten });
-    expect(node.called).toEqual(["n2@0"]);
+    expect(await within(node, 30_000, end)).toEqual({ type: "unknown", ...forgotten });
+  });
+
+  test("a write that one leader no longer remembers gets its result from the next", async () => {
+    const node = new Node();
+    node.lead(n2);
+    const end = node.run({ n2: () => ({ type: "unanswered", reason: "too old", code: "forgotten" }) });
+    await node.harness.run(29_000);
+    node.lead(n3);
+    expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
 
   test("a forwarded request that is aborted after a lost response has an unknown outcome", async () => {
