@@ -32,8 +32,9 @@ function inProcess(path: string, ending = "output.finish(); output.close()", env
   const shared = new URL("../../../src/runtime/shared", import.meta.url);
   const code = `import { files } from "${shared}/files.ts"; import { outputsOf } from "${shared}/outputs.ts";
     if (${isRoot}) process.setuid(${nobody});
-    const output = outputsOf(files).replace(process.argv[1]); output.append(Buffer.from("new")); ${ending}`;
-  return spawnSync(process.execPath, ["--input-type=module", "-e", code, path], { encoding: "utf8", env });
+    const output = outputsOf(files).replace(process.argv.at(-1)); output.append(Buffer.from("new")); ${ending}`;
+  const evaluate = "Deno" in globalThis ? ["eval"] : ["--input-type=module", "-e"];
+  return spawnSync(process.execPath, [...evaluate, code, path], { encoding: "utf8", env });
 }
 
 describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"] as const)("%s", (how) => {
