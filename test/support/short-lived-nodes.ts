@@ -7,7 +7,7 @@ import { expect, vi } from "vitest";
 import { isFullTier } from "./tier.ts";
 
 const withRealSettings =
-  /test\/e2e\/(?:smoke\/golden|runtimes\/(?!library|nodes)|large-data)|(?:memory|garbage|inherited-files|rolling-upgrade|\.long\.)[^/]*$/;
+  /test\/e2e\/(?:smoke\/golden|node\/credentials|runtimes\/(?!library|nodes)|large-data)|(?:memory|garbage|inherited-files|rolling-upgrade|\.long\.)[^/]*$/;
 
 if (!isFullTier && !withRealSettings.test(expect.getState().testPath ?? "")) {
   vi.stubEnv("BUN_JSC_useDFGJIT", "0");
