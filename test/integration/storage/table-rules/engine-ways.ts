@@ -35,7 +35,8 @@ export class Engine {
     const node = await SmallNode.startInMemory(4 * 1024 * 1024);
     await node.command({ type: "create", name: "tenant" });
     const engine = new Engine(node, await node.reader(), kind === "named" ? { database: "tenant" } : {}, unrelatedId);
-    await engine.administer(["CREATE TABLE unrelated(id INTEGER PRIMARY KEY AUTOINCREMENT, v)"]);
+    // With its row from the start, the table has the same statistics in an engine that skips the refused statements.
+    await engine.administer(["CREATE TABLE unrelated(id INTEGER PRIMARY KEY AUTOINCREMENT, v)", engine.#unrelatedWrite]);
     return engine;
   }
 
