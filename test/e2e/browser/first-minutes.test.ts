@@ -155,6 +155,8 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.cell(1, 4).click();
     await tab.press(..."7.5", "Enter");
     await tab.button("Add row").click();
+    // The panel's code is loaded after the first table.
+    await tab.page.locator(".panel :focus").waitFor();
     await tab.page.keyboard.type("Blue");
     return tab;
   }
