@@ -154,9 +154,13 @@ async function reservedIds(world: World, step: Step, rng: Rng): Promise<void> {
   await shortStream(world, { ...step, sqls }, rng);
 }
 
-/** Adds statements at up to three random places. */
+/** Adds statements at up to three random places, but not between a deferral and its BEGIN (see differences.ts). */
 function sprinkled(sqls: string[], rng: Rng, draw: () => string[]): string[] {
-  for (let left = rng.within(1, 3); left > 0; left--) sqls.splice(rng.below(sqls.length + 1), 0, ...draw());
+  for (let left = rng.within(1, 3); left > 0; left--) {
+    const place = rng.below(sqls.length + 1);
+    const followsDeferral = sqls[place - 1]?.startsWith("PRAGMA defer_foreign_keys");
+    sqls.splice(followsDeferral ? place + 1 : place, 0, ...draw());
+  }
   return sqls;
 }
 
