@@ -78,6 +78,7 @@ export interface WasmExports {
   sqlite3_libversion(): number;
   sqlite3_limit(database: number, id: number, value: number): number;
   sqlite3_malloc(bytes: number): number;
+  sqlite3_next_stmt(database: number, statement: number): number;
   sqlite3_open_v2(name: number, database: number, flags: number, vfs: number): number;
   sqlite3_prepare_v3(
     database: number,

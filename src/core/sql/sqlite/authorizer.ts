@@ -174,7 +174,7 @@ export class Authorizer {
     // A table-valued function such as `pragma_journal_mode` reads the value itself.
     if (argument === null) return Verdict.ok;
     if (rule?.kind === "reading") return this.#refuse(`PRAGMA ${name} can't be set: ${rule.why}`);
-    if (rule?.kind === "setting") this.#owner.settings.arguments.set(name, argument);
+    if (rule?.kind === "setting") return this.#owner.settings.admit(name, argument) ? Verdict.ok : Verdict.ignore;
     return rule?.kind === "fixed" || rule?.kind === "constant" ? Verdict.ignore : Verdict.ok;
   }
 

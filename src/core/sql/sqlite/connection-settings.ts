@@ -1,11 +1,13 @@
 import { assert, databaseIdentity } from "../../base/mod.ts";
 import { pragmaRefusal } from "../access/mod.ts";
 import { DatabaseConfig, type Heap } from "../bindings/mod.ts";
+import { isOn } from "../words/mod.ts";
 import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
+import { canRegisterLike, likePragma, markLikeDeterministic } from "./like-function.ts";
 import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
 
 /** PRAGMAs that don't return what was set. */
-const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, "case_sensitive_like"]);
+const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, likePragma]);
 const secureDeletePragma = "secure_delete";
 const settingPattern = /^-?\w{1,20}$/;
 
@@ -19,7 +21,7 @@ interface Owner extends Pick<SqlConnection, "read" | "firstColumn"> {
 /** The settings of a connection that clients can change by PRAGMAs. */
 export class Settings implements ChangeableSettings {
   /** PRAGMAs that SQL has set since the last `reset`, with their arguments. */
-  readonly arguments = new Map<string, string>();
+  readonly #arguments = new Map<string, string>();
   identity = databaseIdentity(0);
   readonly #owner: Owner;
   #foreignKeys: boolean;
@@ -32,12 +34,19 @@ export class Settings implements ChangeableSettings {
   }
 
   get isUntouched(): boolean {
-    return this.arguments.size === 0;
+    return this.#arguments.size === 0;
+  }
+
+  /** Notes a setting that a client's SQL is about to make. Returns false if SQLite can't make it now, and must not try. */
+  admit(pragma: string, argument: string): boolean {
+    if (pragma === likePragma && !canRegisterLike(this.#owner.heap, this.#owner.database)) return false;
+    this.#arguments.set(pragma, argument);
+    return true;
   }
 
   changed(): ConnectionSettings {
     const settings: Record<string, string> = {};
-    for (const [pragma, argument] of this.arguments) {
+    for (const [pragma, argument] of this.#arguments) {
       const value = this.#current(pragma) ?? argument;
       if (value !== this.#initial(pragma)) settings[pragma] = value;
     }
@@ -56,13 +65,13 @@ export class Settings implements ChangeableSettings {
       if (pragmaRules[pragma]?.kind !== "setting" || !settingPattern.test(value)) continue;
       // A client can write any setting into its baton.
       if (this.#owner.hasTableRules && pragmaRefusal(pragma, value) !== null) continue;
-      this.arguments.set(pragma, value);
+      this.#arguments.set(pragma, value);
       this.#setPragma(pragma, value);
     }
   }
 
   restore(before: ConnectionSettings): void {
-    for (const pragma of this.arguments.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
+    for (const pragma of this.#arguments.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
   }
 
   suspendForeignKeys(): void {
@@ -82,7 +91,7 @@ export class Settings implements ChangeableSettings {
   reset(): void {
     this.resumeForeignKeys();
     this.restore({});
-    this.arguments.clear();
+    this.#arguments.clear();
   }
 
   setForeignKeys(isOn: boolean): void {
@@ -111,6 +120,7 @@ export class Settings implements ChangeableSettings {
     // It sets the connection while it is prepared. Running it would also write to the database, as the client's own has already done.
     if (pragma === autoVacuumPragma) this.#owner.read(`EXPLAIN PRAGMA ${pragma}=${value}`, () => undefined);
     else this.#owner.mustRun(`PRAGMA ${pragma}=${value}`);
+    if (pragma === likePragma && !isOn(value)) markLikeDeterministic(this.#owner.heap, this.#owner.database);
   }
 
   /** Returns the value to which `reset` restores the PRAGMA. */

@@ -66,6 +66,27 @@ describe("resetState restores connection PRAGMAs", () => {
   }
 });
 
+test.each(["ON", "OFF"])("after PRAGMA case_sensitive_like=%s and a reset, a schema may use LIKE again", (value) => {
+  const { writer } = database(sqlite, "CREATE TABLE t(a); CREATE INDEX i ON t(a) WHERE a LIKE 'x%'");
+  rows(writer, `PRAGMA case_sensitive_like=${value}`);
+  writer.resetState();
+  rows(writer, "ALTER TABLE t ADD b AS (a LIKE 'y!%' ESCAPE '!')");
+  writer.forgetSchema();
+  expect(rows(writer, "INSERT INTO t VALUES('Y%') RETURNING b")).toEqual([[1]]);
+  // An index that is built with the other LIKE would be corrupt for everybody else.
+  rows(writer, "PRAGMA case_sensitive_like=ON");
+  expect(refusal(writer, "CREATE INDEX j ON t(a) WHERE a LIKE 'z%'").message).toContain("non-deterministic");
+});
+
+test("PRAGMA case_sensitive_like after a write to an R-Tree doesn't make other connections miss rows", async () => {
+  const schema = "CREATE VIRTUAL TABLE r USING rtree(id, low, high); CREATE TABLE t(a UNIQUE)";
+  const made = database(await startSqlite(), `${schema}; INSERT INTO t VALUES('p')`);
+  rows(made.writer, "BEGIN; INSERT INTO r VALUES(1, 1, 2); PRAGMA case_sensitive_like=ON");
+  made.writer.resetState();
+  for (const connection of [made.writer, made.reader().connection])
+    expect(rows(connection, "SELECT a FROM t WHERE a LIKE 'P'")).toEqual([["p"]]);
+});
+
 test("a pending PRAGMA auto_vacuum applies to a VACUUM in the same request, but not in the next one", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   rows(writer, "PRAGMA auto_vacuum=FULL");
