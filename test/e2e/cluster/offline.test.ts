@@ -8,6 +8,7 @@ import { adminToken, clusterKey } from "../../support/cluster-key.ts";
 import { markedIndex } from "../../support/commit-mark.ts";
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
+import { close, execute, StreamClient } from "../../support/stream-client.ts";
 import { open } from "../../support/this-runtime.ts";
 import { anyRuntime } from "../../support/tier.ts";
 import { firstInCi, variant } from "../../support/variants.ts";
@@ -49,6 +50,8 @@ async function expectOfflineLife(options: Parameters<Open>[0], reconnect: () => 
   expect(await shop.migrate(steps)).toEqual({ from: 1, to: 1 });
   expect(await db.databases.migrate(steps)).toEqual({ migrated: 0, failed: new Map() });
   expect(await firstOf(shop.live("SELECT * FROM orders"))).toEqual([{ item: "tea" }]);
+  const stream = new StreamClient((path, init) => db.fetch(`${path}?read_level=none`, init));
+  expect(await stream.send(execute("PRAGMA analysis_limit = 400"), execute("PRAGMA optimize"), close)).toEqual([]);
   await shop.execute("PRAGMA case_sensitive_like = ON");
   expect(await shop.query("SELECT * FROM orders WHERE item LIKE 'TEA'")).toEqual([]);
   expect(await shop.query("PRAGMA user_version")).toEqual([{ user_version: 1 }]);

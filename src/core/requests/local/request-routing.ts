@@ -63,12 +63,17 @@ const isForSession = (work: NodeWork): boolean => isOfStream(work) && work.reque
 export const needsSession = (work: NodeWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
-/** Returns false if all keywords of a request were read, and none of them commits. */
-export const mayCommit = ({ commits, isPartial }: RequestSummary): boolean => commits !== "never" || isPartial;
+/** Returns false if all keywords of a request were read, and none of them commits more than statistics. */
+export const mayCommit = ({ commits, isPartial }: RequestSummary): boolean =>
+  commits === "implicitly" || commits === "explicitly" || isPartial;
 
 /** Returns whether a session request may be retried after an unknown outcome. The next leader recognizes a retry by its baton. */
-export const isRetryable = (work: NodeWork, summary: RequestSummary): boolean =>
-  summary.baton !== null || (!mayCommit(summary) && !isForSession(work));
+export function isRetryable(work: NodeWork, summary: RequestSummary): boolean {
+  if (summary.baton !== null) return true;
+  if (mayCommit(summary) || isForSession(work)) return false;
+  // The leader skips the analysis in a request that may be retried. That is worth it only if the client's key asks for retries.
+  return summary.commits === "never" || hasKey(work);
+}
 
 /**
  * Returns whether the forwarding node may retry a stream's first request. Earlier releases do, unless they see a COMMIT, a RELEASE or

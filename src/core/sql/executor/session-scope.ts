@@ -320,7 +320,7 @@ export class SessionScope extends Scope {
       const fits = this.#opening.length < openingMax && sql.length <= openingBytesMax;
       this.#opening = fits ? [...this.#opening, sql.slice()] : null;
     }
-    // A follower of 0.6.0 or earlier doesn't know that `PRAGMA optimize` can commit, so that must not use up the only commit.
+    // A follower retries `PRAGMA optimize` if it has a key, or runs 0.6.0 or earlier. The statistics must not use up the only commit.
     const isOutside = statement.kind === "pragma" && this.#requestOptions.commitsOnce === true && this.isAutocommit;
     this.connection.analyses.isForbidden = !this.mayWrite || isOutside;
     return super.admit(statement, sql);

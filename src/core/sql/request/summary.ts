@@ -18,8 +18,11 @@ export interface RequestSummary {
   readonly leavesOpen: TransactionMode | null;
   /** True if it creates temporary tables, views or triggers. These last as long as its stream. */
   readonly isTemporary: boolean;
-  /** How it may commit: implicitly by a write in autocommit mode, or explicitly by COMMIT or RELEASE. */
-  readonly commits: "never" | "implicitly" | "explicitly";
+  /**
+   * How it may commit: implicitly by a write in autocommit mode, or explicitly by COMMIT or RELEASE. `statistics` means only by
+   * `PRAGMA optimize`, which is a hint that may be skipped or repeated.
+   */
+  readonly commits: "never" | "statistics" | "implicitly" | "explicitly";
   /** True if its transaction certainly writes and has no `busy_timeout` of its own. The node then takes the lock first. */
   readonly needsLock: boolean;
   /** True if it begins a transaction to which `-tx-parallel` applies. */
@@ -67,13 +70,8 @@ const unread: RequestSummary = {
 export const plainWrite: RequestSummary = { ...unread, writes: true };
 
 const pragmasMax = 32;
-/** PRAGMAs that change the database itself. */
-const writingPragmas: ReadonlySet<string> = new Set([
-  "application_id",
-  "incremental_vacuum",
-  "optimize",
-  "user_version",
-]);
+/** PRAGMAs that change the database itself, apart from its statistics. */
+const writingPragmas: ReadonlySet<string> = new Set(["application_id", "incremental_vacuum", "user_version"]);
 
 /** Builds a `RequestSummary` from a request's statements, in order. */
 export class SummaryBuilder {
@@ -134,6 +132,7 @@ export class SummaryBuilder {
       case "pragma":
         this.hasTimeout ||= words.name === "busy_timeout";
         if (writingPragmas.has(words.name)) this.#mayWrite();
+        if (words.name === "optimize") this.#mayAnalyze();
         break;
       case "begin":
         this.#mode ??= words.mode;
@@ -172,7 +171,11 @@ export class SummaryBuilder {
   }
 
   #mayWrite(): void {
-    if (this.#mode === null && this.#commits === "never") this.#commits = "implicitly";
+    if (this.#mode === null && this.#commits !== "explicitly") this.#commits = "implicitly";
+  }
+
+  #mayAnalyze(): void {
+    if (this.#mode === null && this.#commits === "never") this.#commits = "statistics";
   }
 
   #end(): void {

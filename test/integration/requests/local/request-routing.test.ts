@@ -88,3 +88,20 @@ test("a request that writes before its BEGIN is never retried, but a duplicate i
   const works = [begin, forSession(begin), workOf(`BEGIN ${" ".repeat(70_000)}`)];
   expect(works.map((work) => isRetryable(work, summaryOfWork(work)))).toEqual([true, false, false]);
 });
+
+test("a pipeline with an idempotency key may run PRAGMA optimize before its BEGIN, but not a write", async () => {
+  const { db } = await start();
+  const sendWithKey = (...requests: object[]) => {
+    const headers = { "idempotency-key": crypto.randomUUID(), "idempotency-seq": `${Date.now()}` };
+    return new StreamClient((path, init) => db.fetch(path, { ...init, headers })).send(...requests);
+  };
+  const [optimize, begin] = [execute("PRAGMA optimize"), execute("BEGIN")];
+  expect(await sendWithKey(optimize, begin)).toEqual([]);
+  await expect(sendWithKey(optimize, execute("DELETE FROM t"), begin)).rejects.toThrow("IDEMPOTENCY_UNSUPPORTED");
+});
+
+test("a pipeline without a key is not retried after PRAGMA optimize, so that it may commit the statistics", () => {
+  const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("PRAGMA optimize"), execute("BEGIN")] }));
+  const work = { ...workOf(""), body };
+  expect(isRetryable(work, summaryOfWork(work))).toBe(false);
+});

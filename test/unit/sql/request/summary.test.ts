@@ -51,7 +51,8 @@ test("the request pre-scan detects that a request which only stores SQL and begi
   expect(summary(stored, execute("PRAGMA foreign_keys=0"), begin)).toMatchObject({ commits: "never", needsLock: true });
   expect(summary({ type: "execute", stmt: { sql_id: 1 } }, begin).commits).toBe("implicitly");
   expect(summary(execute("PRAGMA user_version=2"), begin).commits).toBe("implicitly");
-  expect(summary(execute("PRAGMA optimize"), begin).commits).toBe("implicitly");
+  expect(summary(execute("PRAGMA optimize"), begin).commits).toBe("statistics");
+  expect(summary(batch("PRAGMA optimize", "DELETE FROM t", "PRAGMA optimize"), begin).commits).toBe("implicitly");
   expect(summary(batch("BEGIN", "COMMIT", "BEGIN")).commits).toBe("explicitly");
 });
 
