@@ -31,7 +31,7 @@ export function statementEffect(sql: Uint8Array, from: number): StatementEffect 
 /** Whether the statement at `from` only tunes the planner, rebuilds indexes or the file, or creates a temporary object, so that skipping it loses no stored data. */
 export function storesNoData(sql: Uint8Array, from: number): boolean {
   const words = readStatement(sql, from);
-  if (words.type === "pragma") return words.name === "optimize";
+  if (words.type === "pragma") return maintenancePragmas.includes(words.name);
   return words.type === "temporary" || new WordReader(sql, from).takeOneOf(maintenanceVerbs) !== null;
 }
 

@@ -59,16 +59,19 @@ describe("a string that returns rows and contains a write", () => {
     expect(rows(made, check)).toBe(expected);
   });
 
-  test.each(["PRAGMA optimize=0x10002", "ANALYZE", "REINDEX; ANALYZE", "ANALYZE; VACUUM"])(
-    "skips %s only in a query",
-    (sql) => {
-      const made = openTableT(sqlite, false, [insert(1)]);
-      const body = [`SELECT 1; ${sql}; ${newest}`];
-      expect(made.query(body)).toBe(entries(idEntry(1)));
-      expect(made.request(body)).toBe(entries(idEntry(1)));
-      expect(rows(made, "SELECT count(*) FROM sqlite_stat1")).toBe("1");
-    },
-  );
+  test.each([
+    "PRAGMA optimize=0x10002",
+    "ANALYZE",
+    "REINDEX; ANALYZE",
+    "ANALYZE; VACUUM",
+    "ANALYZE; PRAGMA incremental_vacuum",
+  ])("skips %s only in a query", (sql) => {
+    const made = openTableT(sqlite, false, [insert(1)]);
+    const body = [`SELECT 1; ${sql}; ${newest}`];
+    expect(made.query(body)).toBe(entries(idEntry(1)));
+    expect(made.request(body)).toBe(entries(idEntry(1)));
+    expect(rows(made, "SELECT count(*) FROM sqlite_stat1")).toBe("1");
+  });
 
   test("changes auto_vacuum, except in a query, which skips the VACUUM as earlier releases did", () => {
     const made = openTableT(sqlite, false, [insert(1)]);
