@@ -73,14 +73,17 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   const code = codeOf(sql.slice(end));
   const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
   const isDescribed = remarks.some((line) => line !== "");
+  const laterUp = up === undefined ? ups[0] : undefined;
+  const isClear = plainWords.down.test(text);
+  // A clear marker begins a down section that comes first, unless the undo SQL is commented out.
+  if (laterUp !== undefined && isClear && !quotesSql) return false;
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
   // The down section comes first in this file, unless it is a description without SQL.
-  if (up === undefined && ups[0] !== undefined)
-    return !plainWords.down.test(text) && codeOf(sql.slice(end, ups[0].start)) === "";
+  if (laterUp !== undefined) return !isClear && codeOf(sql.slice(end, laterUp.start)) === "";
   // A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself.
   const describesRemoval =
-    plainWords.down.test(text) &&
+    isClear &&
     /^(?:drop|delete|remove)/.test(codeOf(remarks.join(" "))) &&
     !/; (?:create|insert|replace|update|alter [^;]* (?:add|rename))\b/.test(code);
   // These may be the markers of an empty step, and skipping with a warning keeps the data.

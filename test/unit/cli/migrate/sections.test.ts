@@ -74,6 +74,8 @@ test.each([
   ["-- +goose Up\nSELECT 1;\n-- +goose Down\n-- +goose ENVSUB ON\nSELECT $A", "select 1 ;"],
   ["# --- !Ups\nBEGIN SELECT 1;; END;", "begin select 1 ; end ;"],
   ["-- Down\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up\nSELECT 1", "select 1"],
+  ["-- Down:\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
+  ["-- Down\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up: add b\nCREATE TABLE b(x)", "create table b ( x )"],
 ])("%j runs as %j", (file, code) => {
   const { sql, refusal } = upSection(file);
   expect([codeOf(sql), refusal]).toEqual([code, null]);
