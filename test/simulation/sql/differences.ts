@@ -14,9 +14,10 @@
  * - As in SQLite, the connection that drops `sqlite_stat1` keeps planning with those statistics, but here it also serves other clients.
  * - ANALYZE raises `schema_version`.
  * - A transaction without the write lock can conflict, also with the sweeps of named databases.
+ * - If such a transaction has changed no row, it commits nothing, so its skipped rows don't raise an AUTOINCREMENT counter.
  * - With reserved row IDs, a skipped row can leave its ID unused, and the ID of a deleted last row may not be given again.
  */
-import type { Answer } from "./answer.ts";
+import type { Answer, Expected } from "./answer.ts";
 import { countersQuery, schemaQuery, vectorSearch } from "./statements.ts";
 import type { Feature } from "./step.ts";
 
@@ -84,6 +85,11 @@ export function maskFor(sql: string, ours: Answer, features: readonly Feature[])
 /** As in rqlite, a request with `transaction` goes on after an error if it has no writes. The comparison leaves out its later statements. */
 export const goesOnAfterErrors = (sqls: readonly string[]): boolean =>
   sqls.every((sql) => /^(?:SELECT|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK|REINDEX)/.test(sql));
+
+/** Whether a transaction may have changed nothing but AUTOINCREMENT counters. Without the write lock, histories roll it back. */
+export const onlySkipsRows = (answers: readonly Expected[]): boolean =>
+  answers.some(({ sql, changes }) => changes === 0 && /^INSERT (?:OR \w+ )?INTO t\d/.test(sql)) &&
+  answers.every(({ changes = 0 }) => changes === 0);
 
 /** Tables whose rows a change stream doesn't report: virtual ones, their shadow tables, and SQLite's own. */
 export const isUnreported = (table: string): boolean => /^(?:[fr]$|[fr]_|sqlite_)/.test(table);

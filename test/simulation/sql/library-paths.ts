@@ -3,7 +3,7 @@ import type { Database, Execution, Row, Transaction } from "../../../src/core/cl
 import type { Rng } from "../../support/rng.ts";
 import { type Answer, exactValue, failedWith } from "./answer.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
-import { modesOf } from "./rqlite-paths.ts";
+import { drawsCommit, modesOf } from "./rqlite-paths.ts";
 import { defaultDatabase, mixed, type Path, withSavepoints } from "./step.ts";
 import type { World } from "./world.ts";
 
@@ -59,7 +59,7 @@ async function batch({ world, db, plain }: Sides, sqls: readonly string[]): Prom
 async function transaction({ world, db, plain }: Sides, sqls: readonly string[], rng: Rng): Promise<void> {
   const mode = rng.pick(modesOf(world));
   const expected = plain.runInTransaction(sqls);
-  const commits = plain.inTransaction && rng.chance(0.7);
+  const commits = plain.inTransaction && drawsCommit(rng, mode, expected);
   world.cluster.note(`  a ${mode} transaction that ${commits ? "commits" : "throws"}:`);
   const answers: Answer[] = [];
   const work = async (tx: Transaction): Promise<Answer> => {

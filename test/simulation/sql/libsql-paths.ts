@@ -1,6 +1,7 @@
 /** The paths through libSQL's protocol. */
 import type { Rng } from "../../support/rng.ts";
 import { type Answer, type Expected, hasFailed, sqlsOf } from "./answer.ts";
+import { onlySkipsRows } from "./differences.ts";
 import { LibsqlStream } from "./libsql-stream.ts";
 import { type Statements, vectorSearch } from "./statements.ts";
 import { defaultDatabase, namedDatabases, type Path, type Step, withSavepoints, withTransactions } from "./step.ts";
@@ -76,7 +77,8 @@ async function overtaken(world: World, step: Step, rng: Rng): Promise<void> {
   const before = plain.image();
   const onSnapshot = plain.runInTransaction(step.sqls);
   const isOpen = plain.inTransaction;
-  const mayCommit = isOpen && !plain.image().equals(before) && !plain.hasDeferredViolations;
+  const hasChanged = isOpen && !plain.image().equals(before) && !onlySkipsRows(onSnapshot);
+  const mayCommit = hasChanged && !plain.hasDeferredViolations;
   if (isOpen) plain.run("ROLLBACK");
   const begin = { sql: `BEGIN ${world.has("parallel transactions") ? "PARALLEL" : "CONCURRENT"}` };
   const cut = rng.within(1, onSnapshot.length);

@@ -2,7 +2,7 @@
 import type { Rng } from "../../support/rng.ts";
 import { type Answer, type Expected, failedWith, hasFailed, sqlsOf } from "./answer.ts";
 import { textOf } from "./cluster.ts";
-import { goesOnAfterErrors } from "./differences.ts";
+import { goesOnAfterErrors, onlySkipsRows } from "./differences.ts";
 import { endless } from "./events.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
 import { type Feature, mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
@@ -122,19 +122,25 @@ async function script(world: World, { database, sqls }: Step, rng: Rng): Promise
 async function interactive(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
   const { cluster } = world;
   using plain = world.plain(database, "rqlite");
-  const beginUrl = urlOf("/db/transaction", database, `mode=${rng.pick(modesOf(world))}`);
+  const mode = rng.pick(modesOf(world));
+  const beginUrl = urlOf("/db/transaction", database, `mode=${mode}`);
   const [token] = Object.values(await cluster.json<object>(rng, beginUrl));
   let seq = 0;
   const next = (route: string) => urlOf(route, database, `tx=${token}`, `seq=${++seq}`);
-  for (const expected of plain.runInTransaction(sqls))
+  const answers = plain.runInTransaction(sqls);
+  for (const expected of answers)
     world.compare(await post(world, rng, `${next("/db/request")}&exact`, spelled([expected.sql], rng)), [expected]);
-  for (const verb of rng.chance(0.7) ? ["COMMIT", "ROLLBACK"] : ["ROLLBACK"]) {
+  for (const verb of drawsCommit(rng, mode, answers) ? ["COMMIT", "ROLLBACK"] : ["ROLLBACK"]) {
     if (!plain.inTransaction) return;
     const reply = await cluster.send(rng.pick(cluster.nodes), next(`/db/transaction/${verb.toLowerCase()}`));
     const isDone = reply.type === "answer" && reply.status < 300;
     world.compare([isDone ? {} : failedWith(textOf(reply).trim())], [plain.run(verb)]);
   }
 }
+
+/** Decides whether a transaction ends with COMMIT. */
+export const drawsCommit = (rng: Rng, mode: string, answers: readonly Expected[]): boolean =>
+  rng.chance(0.7) && (mode === "immediate" || mode === "deferred" || !onlySkipsRows(answers));
 
 export const modesOf = (world: World) =>
   ["immediate", "deferred", world.has("parallel transactions") ? "parallel" : "concurrent"] as const;
