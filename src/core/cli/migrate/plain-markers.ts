@@ -69,14 +69,15 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
     .split(/[:\n]/)
     .slice(1)
     .map((line) => line.replace(/^\W+/, ""));
-  const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
+  const quoted = remarks.map((line) => codeOf(line)).filter((line) => statementStart.test(line));
+  const quotesSql = quoted.length > 0;
   const code = codeOf(sql.slice(end));
   const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
   const isDescribed = remarks.some((line) => line !== "");
   const laterUp = up === undefined ? ups[0] : undefined;
   const isClear = plainWords.down.test(text);
-  // A clear marker begins a down section that comes first, unless the undo SQL is commented out.
-  if (laterUp !== undefined && isClear && !quotesSql) return false;
+  // A clear marker begins a down section that comes first, unless it quotes a removal, which would undo the SQL after it.
+  if (laterUp !== undefined && isClear && !quoted.some((line) => removal.test(line))) return false;
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
   // The down section comes first in this file, unless it is a description without SQL.
