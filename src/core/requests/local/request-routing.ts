@@ -71,7 +71,7 @@ export const mayCommit = ({ commits, isPartial }: RequestSummary): boolean =>
 export function isRetryable(work: NodeWork, summary: RequestSummary): boolean {
   if (summary.baton !== null) return true;
   if (mayCommit(summary) || isForSession(work)) return false;
-  // The leader skips the analysis in a request that may be retried. That is worth it only if the client's key asks for retries.
+  // A request that may be retried can't store statistics before its BEGIN. One with a key must give them up, because it would be refused.
   return summary.commits === "never" || hasKey(work);
 }
 

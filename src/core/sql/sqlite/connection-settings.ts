@@ -1,7 +1,6 @@
 import { assert, databaseIdentity } from "../../base/mod.ts";
 import { pragmaRefusal } from "../access/mod.ts";
 import { DatabaseConfig, type Heap } from "../bindings/mod.ts";
-import { isOn } from "../words/mod.ts";
 import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
 import { canRegisterLike, likePragma, markLikeDeterministic } from "./like-function.ts";
 import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
@@ -37,7 +36,7 @@ export class Settings implements ChangeableSettings {
     return this.#arguments.size === 0;
   }
 
-  /** Notes a setting that a client's SQL is about to make. Returns false if SQLite can't make it now, and must not try. */
+  /** Records a client's PRAGMA for the next `reset`. Returns false instead if it could not take effect now, and must be ignored. */
   admit(pragma: string, argument: string): boolean {
     if (pragma === likePragma && !canRegisterLike(this.#owner.heap, this.#owner.database)) return false;
     this.#arguments.set(pragma, argument);
@@ -120,7 +119,7 @@ export class Settings implements ChangeableSettings {
     // It sets the connection while it is prepared. Running it would also write to the database, as the client's own has already done.
     if (pragma === autoVacuumPragma) this.#owner.read(`EXPLAIN PRAGMA ${pragma}=${value}`, () => undefined);
     else this.#owner.mustRun(`PRAGMA ${pragma}=${value}`);
-    if (pragma === likePragma && !isOn(value)) markLikeDeterministic(this.#owner.heap, this.#owner.database);
+    if (pragma === likePragma && value === "0") markLikeDeterministic(this.#owner.heap, this.#owner.database);
   }
 
   /** Returns the value to which `reset` restores the PRAGMA. */
