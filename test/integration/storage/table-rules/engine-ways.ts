@@ -36,7 +36,10 @@ export class Engine {
     await node.command({ type: "create", name: "tenant" });
     const engine = new Engine(node, await node.reader(), kind === "named" ? { database: "tenant" } : {}, unrelatedId);
     // With its row from the start, the table has the same statistics in an engine that skips the refused statements.
-    await engine.administer(["CREATE TABLE unrelated(id INTEGER PRIMARY KEY AUTOINCREMENT, v)", engine.#unrelatedWrite]);
+    await engine.administer([
+      "CREATE TABLE unrelated(id INTEGER PRIMARY KEY AUTOINCREMENT, v)",
+      engine.#unrelatedWrite,
+    ]);
     return engine;
   }
 
