@@ -50,7 +50,7 @@ async function expectOfflineLife(options: Parameters<Open>[0], reconnect: () => 
   expect(await shop.migrate(steps)).toEqual({ from: 1, to: 1 });
   expect(await db.databases.migrate(steps)).toEqual({ migrated: 0, failed: new Map() });
   expect(await firstOf(shop.live("SELECT * FROM orders"))).toEqual([{ item: "tea" }]);
-  const stream = new StreamClient((path, init) => db.fetch(`${path}?read_level=none`, init));
+  const stream = new StreamClient((path, init) => db.fetch(`/dev/shop${path}?read_level=none`, init));
   expect(await stream.send(execute("PRAGMA analysis_limit = 400"), execute("PRAGMA optimize"), close)).toEqual([]);
   await shop.execute("PRAGMA case_sensitive_like = ON");
   expect(await shop.query("SELECT * FROM orders WHERE item LIKE 'TEA'")).toEqual([]);
