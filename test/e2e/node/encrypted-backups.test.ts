@@ -6,6 +6,7 @@ import { gunzipSync } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
 import { eventually, startCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { noneInCi, variant } from "../../support/variants.ts";
@@ -168,7 +169,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
 
   test("a new leader continues an encrypted replica incrementally, without the private key", async () => {
     const [key, backups] = [newKey(), newBackups()];
-    const cluster = await startCluster(threeNodes, [...backups.flags, ...key.flags]);
+    const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...backups.flags, ...key.flags]);
     const first = await cluster.leader();
     await write(first, create);
     await uploaded(first.server);
