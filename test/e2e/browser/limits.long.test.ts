@@ -43,7 +43,10 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(10_000_000, 2), "live");
     await tab.page.getByRole("columnheader", { name: "note" }).click();
     await tab.shows(tab.cell(1, 1), /^1000$/);
-    const byRowids = tab.page.waitForRequest((request) => request.postData()?.includes("WHERE id IN (") ?? false);
+    // This waits for a second sort of all rows, which can take minutes beside other tests. The test's own limit still holds.
+    const byRowids = tab.page.waitForRequest((request) => request.postData()?.includes("WHERE id IN (") ?? false, {
+      timeout: 0,
+    });
     await tab.page.evaluate("document.querySelector('.grid').scrollTop = 9000");
     await byRowids;
     await tab.shows(tab.cell(15_010, 1), /^5010001$/);
