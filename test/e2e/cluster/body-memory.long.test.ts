@@ -3,7 +3,7 @@ import { describe, test } from "vitest";
 import { ask, startCluster } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { bytesMaxWithoutSetting, fileOf, routes, script, send, startThree, text } from "./large-bodies.ts";
+import { bytesMaxWithoutSetting, fileOf, routes, script, send, startThree, text, timeout } from "./large-bodies.ts";
 
 /** Returns the script's database, as a separate node backs it up. */
 async function databaseFile(): Promise<Buffer> {
@@ -11,9 +11,6 @@ async function databaseFile(): Promise<Buffer> {
   await ask(node, "/db/load", { method: "POST", body: script() } as RequestInit);
   return Buffer.from(await (await fetch(`${node.url}/db/backup`)).arrayBuffer());
 }
-
-/** An import on every route takes minutes of CPU time, and the full tier runs three other files beside this one. */
-const timeout = 900_000;
 
 describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", { timeout }, (runtime) => {
   if (runtime !== "bun")

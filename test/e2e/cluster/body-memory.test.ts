@@ -3,9 +3,9 @@ import { ask } from "../../support/cluster-fixture.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { firstInCi } from "../../support/variants.ts";
-import { routes, script, send, startThree } from "./large-bodies.ts";
+import { routes, script, send, startThree, timeout } from "./large-bodies.ts";
 
-describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", (runtime) => {
+describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", { timeout }, (runtime) => {
   test("loading a 200 MiB SQL script keeps only one copy of it in each node's memory", async () => {
     const [cluster, file] = [await startThree(runtime), script()];
     const ownRoutes = firstInCi(routes);

@@ -50,6 +50,9 @@ export const routes: readonly Route[] = [
   { via: "leader", database: "b", hasLength: false },
 ];
 
+/** Sending a file on every route takes minutes of CPU time, and the full tier runs four test files at a time. */
+export const timeout = 900_000;
+
 /** Sends a file, waits until every node has its rows, and checks each node's peak memory. */
 export async function send(
   cluster: ClusterProcess,
