@@ -20,6 +20,14 @@ export const guestMutants: readonly Mutant[] = [
     ...withGuests,
   },
   {
+    name: "guest-outlasts-withdrawal",
+    about: "a follower trusts its cached token, and sends a guest the commits that follow the withdrawal",
+    file: "src/core/server/guests/guests.ts",
+    from: "tokens.findWithoutLag(secretHash)",
+    to: "tokens.find(secretHash, false)",
+    ...withGuests,
+  },
+  {
     name: "guest-exceeds-memory",
     about: "a guest's requests and unread replies pile up on the hub",
     file: "src/core/server/guests/guest-memory.ts",

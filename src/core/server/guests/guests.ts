@@ -32,7 +32,7 @@ const ageMsMax = 30_000;
 /** The parts of an open node that guests use. */
 export interface HubServices extends Pick<CallContext, "host" | "peers" | "abilities"> {
   /** Null without a cluster key. */
-  readonly tokens: Pick<Tokens, "find" | "catchUp"> | null;
+  readonly tokens: Pick<Tokens, "find" | "findWithoutLag" | "catchUp"> | null;
 }
 
 interface GuestsOptions {
@@ -175,7 +175,7 @@ export class Guests implements LocalGuests {
 
   async #checkToken({ secretHash }: Guest): Promise<Outcome<string, GuestRefusal>> {
     const { tokens } = this.#services;
-    return tokens === null ? notCurrent : judgeToken(await tokens.find(secretHash, false));
+    return tokens === null ? notCurrent : judgeToken(await tokens.findWithoutLag(secretHash));
   }
 
   /** Each guest has its own timer, so that the checks of a fleet are spread over time. */

@@ -39,10 +39,18 @@ export class TokenCache implements TokenFinder {
   }
 
   find(hash: string, mayBeNew: boolean): Recognition | Promise<Recognition> {
+    // A bound token must not lag, because the name of its database may already belong to another tenant.
+    return this.#find(hash, mayBeNew, this.#tokens.get(hash)?.database === undefined ? lagMsMax : 0);
+  }
+
+  /** Finds a token as of this node's latest commit. */
+  findWithoutLag(hash: string): Recognition | Promise<Recognition> {
+    return this.#find(hash, false, 0);
+  }
+
+  #find(hash: string, mayBeNew: boolean, lagMs: number): Recognition | Promise<Recognition> {
     const { clock, commitIndex } = this.#source;
     const checked = this.#checked;
-    // A bound token must not lag, because the name of its database may already belong to another tenant.
-    const lagMs = this.#tokens.get(hash)?.database === undefined ? lagMsMax : 0;
     const isFresh = checked !== null && (checked.index === commitIndex() || clock.monotonicMs() - checked.atMs < lagMs);
     return andThen(isFresh || this.#check(), (isValid) =>
       andThen(

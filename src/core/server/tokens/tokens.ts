@@ -97,6 +97,11 @@ export class Tokens {
     return this.#context.host.isOpen ? this.#cache.find(hash, mayBeNew) : "unavailable";
   }
 
+  /** Finds a token as of this node's latest commit. */
+  findWithoutLag(hash: string): Recognition | Promise<Recognition> {
+    return this.#context.host.isOpen ? this.#cache.findWithoutLag(hash) : "unavailable";
+  }
+
   /** Resolves to whether this node now has every earlier commit. Concurrent callers share one round. */
   catchUp(): Promise<boolean> {
     return this.#cache.catchUp();
