@@ -157,11 +157,20 @@ async function runRange(): Promise<boolean> {
     `${seeds} seeds, ${operations} operations, ${entries} entries, ${simulated.toFixed(0)} simulated seconds in ${seconds.toFixed(0)} s ` +
       `(${(cpuMs / 1000).toFixed(0)} s of one core: ${(simulatedMs / cpuMs).toFixed(0)} times real time), ${failed.length} failed`,
   );
-  if (failed.length > 0)
-    console.log(
-      `failed: ${failed.slice(0, 20).join(" ")}; npm run sim -- --seed ${failed[0]} ${values.sql ? "--sql" : "--trace"}`,
-    );
+  if (failed[0] !== undefined) console.log(`failed: ${failed.slice(0, 20).join(" ")}; ${commandFor(failed[0])}`);
   return failed.length === 0;
+}
+
+/** Returns the command that repeats one seed of this run. Without the run's other flags, the seed would generate another history. */
+function commandFor(seed: number): string {
+  const { seed: _seed, seeds: _seeds, from: _from, minutes: _minutes, jobs: _jobs, ...kept } = values;
+  const flags = Object.entries({ ...kept, trace: !values.sql }).flatMap(([name, given]) =>
+    [given].flat().flatMap((value) => {
+      if (typeof value === "string") return [`--${name} ${JSON.stringify(value)}`];
+      return value ? [`--${name}`] : [];
+    }),
+  );
+  return `npm run sim -- --seed ${seed} ${flags.join(" ")}`;
 }
 
 function tell({ seed, violation, operations, simulatedMs, digest, timeline }: SeedResult): void {
