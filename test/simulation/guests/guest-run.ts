@@ -41,8 +41,9 @@ export class GuestRun {
   /** The name of each honest guest's token. */
   readonly #tokens = new Map<SimulatedNode, string>();
   readonly #acknowledged: number[] = [];
-  /** Any client's open transaction holds back the log until `-tx-idle-max`, so none begins while the cost of copies is measured. */
+  /** Any client's open transaction holds back the log until `-tx-idle-max`, so none is open while the cost of copies is measured. */
   #isMeasuringLog = false;
+  #openTransactions = 0;
   #lastSale = 0;
   #lastForwardId = 0n;
   entries = 0;
@@ -154,8 +155,11 @@ export class GuestRun {
         baton,
         requests: texts.map((sql) => ({ type: "execute", stmt: { sql } })),
       });
+    this.#openTransactions++;
     const begun = await send(null, "BEGIN");
-    return isSuccess(begun) ? send(JSON.parse(textOf(begun)).baton, write, "COMMIT") : begun;
+    const reply = isSuccess(begun) ? await send(JSON.parse(textOf(begun)).baton, write, "COMMIT") : begun;
+    this.#openTransactions--;
+    return reply;
   }
 
   #whileSelling(work: () => Promise<void>): Promise<void> {
@@ -283,6 +287,7 @@ export class GuestRun {
   async #churn(writes: number): Promise<void> {
     const fleet = this.#fleet;
     this.#isMeasuringLog = true;
+    await fleet.until("every transaction ends", async () => this.#openTransactions === 0);
     for (let left = writes; left > 0; left--) {
       await fleet.fetch(fleet.leader, "/db/execute", ["UPDATE t SET a = randomblob(4000)"]);
       await this.#sim.sleep(400);
