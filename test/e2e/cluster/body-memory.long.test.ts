@@ -26,6 +26,12 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
       await send(cluster, "/db/load?", gzipSync(file, { level: at % 2 }), route, file.length);
   });
 
+  test("loading a 200 MiB SQL script into the pages of a dropped table keeps only one copy of it in the leader's memory", async () => {
+    const [cluster, file] = [await startThree(runtime), script()];
+    // The second load is logged as differences, which the leader converts for its followers while it still has the script.
+    for (let left = 2; left > 0; left--) await send(cluster, "/db/load?", file, { via: "leader", hasLength: true });
+  });
+
   test.each([
     ["CSV", () => fileOf("id,s\n", (id) => `${id},${text}`)],
     ["NDJSON", () => fileOf("", (id) => `{"id":${id},"s":"${text}"}`)],

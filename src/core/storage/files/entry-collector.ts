@@ -1,4 +1,4 @@
-import { assert, type Hasher, type LogIndex, type Term } from "../../base/mod.ts";
+import { assert, freeBytes, type Hasher, type LogIndex, type Term } from "../../base/mod.ts";
 import {
   changedBodyBytesMax,
   decodeImageBody,
@@ -73,6 +73,8 @@ export class EntryCollector {
     this.#carriedSizes = [];
     this.#images = [];
     this.#used = 0;
+    // A group that fills the buffer is rare, and replicating it takes memory of its own.
+    if (this.#isFull) this.#resize(0);
     this.#isFull = false;
     return batch;
   }
@@ -90,10 +92,14 @@ export class EntryCollector {
   }
 
   #ensureCapacity(more: number): void {
-    if (this.#used + more <= this.#bytes.length) return;
-    const wider = new Uint8Array(Math.max(this.#used + more, this.#bytes.length * 2));
-    wider.set(this.#bytes.subarray(0, this.#used));
-    this.#bytes = wider;
+    if (this.#used + more > this.#bytes.length) this.#resize(Math.max(this.#used + more, this.#bytes.length * 2));
+  }
+
+  #resize(sizeBytes: number): void {
+    const resized = new Uint8Array(sizeBytes);
+    resized.set(this.#bytes.subarray(0, this.#used));
+    freeBytes(this.#bytes);
+    this.#bytes = resized;
   }
 }
 

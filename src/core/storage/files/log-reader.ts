@@ -1,4 +1,4 @@
-import { assert, type Hasher, joinBytes, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
+import { assert, freeIfLong, type Hasher, joinBytes, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
 import { DamageError, type FileHandle, type Files, verifyStored } from "../../ports/mod.ts";
 import {
   decodeEntryHeader,
@@ -40,6 +40,13 @@ interface FoundEntries {
 /** Returns the bytes that an entry takes in its segment. */
 const storedBytes = (table: EntryTable, index: LogIndex): number => table.at(index).position - table.beginOf(index);
 
+/** Joins entries that are in `stored` or in buffers of their own. Freeing those saves a leader up to 80 MB while it sends a large write. */
+function joinAndFree(entries: readonly Uint8Array[], stored: Uint8Array): Uint8Array<ArrayBuffer> {
+  const joined = joinBytes(entries);
+  for (const buffer of new Set([stored, ...entries].map(({ buffer }) => buffer))) freeIfLong(new Uint8Array(buffer));
+  return joined;
+}
+
 /** Reads entries back from the segment files. A corrupt entry fails an assertion. Throws FileError. */
 export class LogReader {
   readonly #files: Files;
@@ -78,13 +85,14 @@ export class LogReader {
       index = next;
     }
     const { entries, images } = found;
+    const carriedSizes = Uint32Array.from(entries, (entry) => entry.length);
     return {
       first: from,
       sizes: Uint32Array.from(sizes),
-      carriedSizes: Uint32Array.from(entries, (entry) => entry.length),
+      carriedSizes,
       lastTerm: sizes.length === 0 ? null : table.at(logIndex(end - 1)).term,
       images,
-      bytes: entries.every(({ buffer }) => buffer === stored.buffer) ? stored : joinBytes(entries),
+      bytes: entries.every(({ buffer }) => buffer === stored.buffer) ? stored : joinAndFree(entries, stored),
     };
   }
 
