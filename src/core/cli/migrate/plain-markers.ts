@@ -76,8 +76,11 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   const isDescribed = remarks.some((line) => line !== "");
   const laterUp = up === undefined ? ups[0] : undefined;
   const isClear = plainWords.down.test(text);
-  // A clear marker begins a down section that comes first, unless it quotes a removal, which would undo the SQL after it.
-  if (laterUp !== undefined && isClear && !quoted.some((line) => removal.test(line))) return false;
+  // A clear marker begins a down section that comes first, unless it quotes a removal that would undo that section.
+  if (laterUp !== undefined && isClear) {
+    const removals = quoted.filter((line) => removal.test(line));
+    if (!mayUndo(removals.join(";"), sql.slice(end, laterUp.start))) return false;
+  }
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
   // The down section comes first in this file, unless it is a description without SQL.

@@ -76,6 +76,8 @@ test.each([
   ["-- Down\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up\nSELECT 1", "select 1"],
   ["-- Down:\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
   ["-- Down:\n-- Create table a again.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
+  ["-- Down:\n-- Drop table b by hand.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
+  ["-- Down:\n-- Delete from b is not needed.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
   ["-- Down\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up: add b\nCREATE TABLE b(x)", "create table b ( x )"],
 ])("%j runs as %j", (file, code) => {
   const { sql, refusal } = upSection(file);
