@@ -21,7 +21,8 @@ import { checksumAfter, type NoEntry, type VerifiedEntry, verifyEntry } from "./
 /** Advice for the operator of a node whose data directory is corrupt. Appended to the reason why the node doesn't start. */
 export const repairAdvice =
   "Remove this node from its cluster by starting it once with 'repair' before its usual flags and -join, and then let it rejoin; " +
-  "for a single node, save its data with 'quolite check -salvage FILE DIR', start with an empty directory, and load that file or load a backup";
+  "for a single node, save its data with 'quolite check -salvage FILE DIR', start with an empty directory, and load that file or load a backup. " +
+  "A read replica or guest needs this only if it fails to copy the database again by itself";
 
 /** Position of the next entry. Position 0 means that the segment's header is missing too. */
 export interface LogEnd {
