@@ -69,7 +69,7 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
     .split(/[:\n]/)
     .slice(1)
     .map((line) => line.replace(/^\W+/, ""));
-  const quoted = remarks.map((line) => codeOf(line)).filter((line) => statementStart.test(line));
+  const quoted = remarks.filter((line) => statementStart.test(codeOf(line)));
   const quotesSql = quoted.length > 0;
   const code = codeOf(sql.slice(end));
   const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
@@ -77,9 +77,10 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   const laterUp = up === undefined ? ups[0] : undefined;
   const isClear = plainWords.down.test(text);
   // A clear marker begins a down section that comes first, unless it quotes a removal that would undo that section.
+  // Prose can begin like a removal, but doesn't end with a semicolon.
   if (laterUp !== undefined && isClear) {
-    const removals = quoted.filter((line) => removal.test(line));
-    if (!mayUndo(removals.join(";"), sql.slice(end, laterUp.start))) return false;
+    const removals = quoted.filter((line) => removal.test(codeOf(line)) && codeOf(line).endsWith(";"));
+    if (!mayUndo(removals.join("\n"), sql.slice(end, laterUp.start))) return false;
   }
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;

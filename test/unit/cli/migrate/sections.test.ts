@@ -77,6 +77,7 @@ test.each([
   ["-- Down:\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
   ["-- Down:\n-- Create table a again.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
   ["-- Down:\n-- Drop table b by hand.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
+  ["-- Down:\n-- Drop table a first.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
   ["-- Down:\n-- Delete from b is not needed.\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)", "create table b ( x )"],
   ["-- Down\n-- Bring it back.\nCREATE TABLE a(x);\n-- Up: add b\nCREATE TABLE b(x)", "create table b ( x )"],
 ])("%j runs as %j", (file, code) => {
@@ -149,6 +150,8 @@ test.each([
   "-- Down: reset x\n-- Up: fill x\nUPDATE a SET x = 1",
   "-- Down: drop both\nCREATE TABLE a(x);\n-- Up: also an index\nCREATE INDEX i ON a(x)",
   "-- Down:\n-- DROP TABLE a;\nCREATE TABLE a(x);\n-- Up: also a row\nINSERT INTO a VALUES(1)",
+  '-- Down:\n-- DROP TABLE "a b";\nCREATE TABLE "a b"(x);\n-- Up: also a row\nINSERT INTO c VALUES(1)',
+  "-- Down:\n-- DROP TABLE Äpfel; -- with its rows\nCREATE TABLE Äpfel(x);\n-- Up: also a row\nINSERT INTO c VALUES(1)",
 ])("%j only has a note about undoing, and runs whole", (sql) => {
   expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [] });
 });
