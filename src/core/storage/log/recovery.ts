@@ -18,11 +18,11 @@ import { decodeSegmentHeader, segmentHeaderBytes } from "./segment-header.ts";
 import type { SettingsEntry } from "./settings-entry.ts";
 import { checksumAfter, type NoEntry, type VerifiedEntry, verifyEntry } from "./verify-entry.ts";
 
-/** Advice for the operator of a node whose data directory is corrupt. Appended to the reason why the node doesn't start. */
+/** Advice for the operator of a node whose data directory is corrupt. Appended to the reason why the node doesn't start, or a read fails. */
 export const repairAdvice =
   "Remove this node from its cluster by starting it once with 'repair' before its usual flags and -join, and then let it rejoin; " +
   "for a single node, save its data with 'quolite check -salvage FILE DIR', start with an empty directory, and load that file or load a backup. " +
-  "A read replica or guest needs this only if it fails to copy the database again by itself";
+  "A read replica or guest normally copies the database again by itself. If a guest doesn't, start it with an empty directory";
 
 /** Position of the next entry. Position 0 means that the segment's header is missing too. */
 export interface LogEnd {

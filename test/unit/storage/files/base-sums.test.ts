@@ -54,7 +54,7 @@ describe("corrupt pages in db.sqlite", () => {
   test("reading a corrupt page of db.sqlite from a snapshot throws, even if the page was read ahead", () => {
     const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
     for (const pgno of [1, 512, 513, 555, 557, 600]) snapshot.readPage(pgno, page);
-    expect(() => snapshot.readPage(556, page)).toThrow(/page 556 of db.sqlite is corrupt.*load a backup.*by itself$/);
+    expect(() => snapshot.readPage(556, page)).toThrow(/page 556 of db.sqlite is corrupt.*load a backup.*directory$/);
     // The same for a page that was read ahead.
     for (let pgno = 550; pgno < 556; pgno++) snapshot.readPage(pgno, page);
     expect(() => snapshot.readPage(556, page)).toThrow(/page 556/);
