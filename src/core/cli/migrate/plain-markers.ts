@@ -63,29 +63,24 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
 /** Returns whether a comment such as `-- Down:` only heads other comments, which describe how to undo the step. */
 function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[]): boolean {
   const up = ups.findLast((one) => one.start < start);
+  const laterUp = up === undefined ? ups[0] : undefined;
+  const isClear = plainWords.down.test(text);
+  // A clear marker before `-- Up` begins a down section that comes first, whatever the comments under it say.
+  if (laterUp !== undefined && isClear) return false;
   const isInHeader = onlyPreamble.test(codeOf(sql.slice(up?.end ?? 0, start)));
   const remarks = sql
     .slice(start, tokenAt(sql, end)?.start)
     .split(/[:\n]/)
     .slice(1)
     .map((line) => line.replace(/^\W+/, ""));
-  const quoted = remarks.filter((line) => statementStart.test(codeOf(line)));
-  const quotesSql = quoted.length > 0;
+  const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
   const code = codeOf(sql.slice(end));
   const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
   const isDescribed = remarks.some((line) => line !== "");
-  const laterUp = up === undefined ? ups[0] : undefined;
-  const isClear = plainWords.down.test(text);
-  // A clear marker begins a down section that comes first, unless it quotes a removal that would undo that section.
-  // Prose can begin like a removal, but doesn't end with a semicolon.
-  if (laterUp !== undefined && isClear) {
-    const removals = quoted.filter((line) => removal.test(codeOf(line)) && codeOf(line).endsWith(";"));
-    if (!mayUndo(removals.join("\n"), sql.slice(end, laterUp.start))) return false;
-  }
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
   // The down section comes first in this file, unless it is a description without SQL.
-  if (laterUp !== undefined) return !isClear && codeOf(sql.slice(end, laterUp.start)) === "";
+  if (laterUp !== undefined) return codeOf(sql.slice(end, laterUp.start)) === "";
   // A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself.
   const describesRemoval =
     isClear &&

@@ -149,9 +149,6 @@ test.each([
   "-- Up: add\n-- Down\n-- Just remove the table again.\nCREATE TABLE a(x)",
   "-- Down: reset x\n-- Up: fill x\nUPDATE a SET x = 1",
   "-- Down: drop both\nCREATE TABLE a(x);\n-- Up: also an index\nCREATE INDEX i ON a(x)",
-  "-- Down:\n-- DROP TABLE a;\nCREATE TABLE a(x);\n-- Up: also a row\nINSERT INTO a VALUES(1)",
-  '-- Down:\n-- DROP TABLE "a b";\nCREATE TABLE "a b"(x);\n-- Up: also a row\nINSERT INTO c VALUES(1)',
-  "-- Down:\n-- DROP TABLE Äpfel; -- with its rows\nCREATE TABLE Äpfel(x);\n-- Up: also a row\nINSERT INTO c VALUES(1)",
 ])("%j only has a note about undoing, and runs whole", (sql) => {
   expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [] });
 });
@@ -170,6 +167,16 @@ test.each([
   const { sql, warnings } = upSection(file);
   expect(sql).not.toContain("DROP TABLE a");
   expect(warnings).toEqual(lines === null ? [] : [expect.stringContaining(`is skipped (${lines})`)]);
+});
+
+test.each([
+  "-- Drop table a first;\n-- then bring it back.",
+  "-- DROP TABLE a;",
+  "-- DROP TABLE a",
+  "-- Bring it back.",
+])("a down section that comes first is skipped with a warning, also under %j", (remark) => {
+  const { sql, warnings } = upSection(`-- Down:\n${remark}\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)`);
+  expect([codeOf(sql), warnings]).toEqual(["create table b ( x )", [expect.stringContaining("is skipped")]]);
 });
 
 test("a comment that describes the DROP after it doesn't turn an undo script into a step", () => {
