@@ -93,6 +93,11 @@ export class Http1Connection implements GuardedResponse {
     if (this.#feed !== null) this.#feed.isUpgraded = true;
   }
 
+  /** Called when `node:http` has rejected the input. */
+  broken(): void {
+    if (this.#feed !== null) this.#feed.isBroken = true;
+  }
+
   /** Called when `node:http` has read a request's headers. */
   began(request: GuardedRequest): void {
     this.#feed?.began(request);

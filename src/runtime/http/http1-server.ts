@@ -91,7 +91,9 @@ export class Http1Server {
       else stream.end(refusalText("503 Service Unavailable", "too many connections"));
     });
     server.on("clientError", (error, stream) => {
-      guard.broken(connectionOf(stream).socket, ...refusalOf(error, options.headerBytesMax));
+      const connection = connectionOf(stream);
+      connection.broken();
+      guard.broken(connection.socket, ...refusalOf(error, options.headerBytesMax));
     });
     this.#parts = {
       quirks,

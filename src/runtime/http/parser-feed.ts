@@ -23,6 +23,8 @@ export class ParserFeed {
   readonly stream: Duplex;
   /** Whether the connection has become a WebSocket, which keeps references to the bytes that it gets. */
   isUpgraded = false;
+  /** Whether the parser has failed. It would fail again for each further piece, and a few kilobytes of empty lines would take seconds. */
+  isBroken = false;
   readonly #fed: () => void;
   /** The received chunks, with null for the end. The parser has the first one up to `#passedBytes`. */
   readonly #chunks: (Bytes | null)[] = [];
@@ -99,7 +101,7 @@ export class ParserFeed {
       if (chunk === null) {
         this.#chunks.shift();
         this.stream.push(null);
-      } else if (this.#passedBytes === chunk.length) this.#dropFirst(chunk);
+      } else if (this.isBroken || this.#passedBytes === chunk.length) this.#dropFirst(chunk);
       else if (this.#isGap(chunk[this.#passedBytes])) this.#passedBytes++;
       // No further request may run after a response that closes the connection.
       else if (!this.isPipelined && (!this.stream.writableEnded || this.#isInBody || this.isUpgraded))
