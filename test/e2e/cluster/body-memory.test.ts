@@ -10,12 +10,9 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
     const [cluster, file] = [await startThree(runtime), script()];
     const ownRoutes = firstInCi(routes);
     for (const route of ownRoutes) await send(cluster, "/db/load?", file, route);
-    // The writer has its usual page cache again.
-    const asked = await ask(
-      await cluster.leader(),
-      `/db/request?db=${ownRoutes.at(-1)?.database}`,
-      postOf(["DELETE FROM t WHERE 0", "PRAGMA cache_size"]),
-    );
-    expect(asked.text).toContain('"values":[[-16384]]');
+    // The writer has its usual page caches again.
+    const write = postOf(["CREATE TABLE other(x)", "PRAGMA cache_size"]);
+    for (const query of ["", `?db=${ownRoutes.at(-1)?.database}`])
+      expect((await ask(await cluster.leader(), `/db/request${query}`, write)).text).toContain('"values":[[-16384]]');
   });
 });

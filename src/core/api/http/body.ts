@@ -191,7 +191,7 @@ class BodyParts {
       whole.used += used;
       freeBytes(bytes);
       // Bun would otherwise return the freed blocks to the system only after the whole body has been copied.
-      if (used > hugeBodyBytes / 2) garbage.collect("all");
+      if (this.#length > hugeBodyBytes && used > hugeBodyBytes / 8) garbage.collect("all");
     }
     return whole;
   }

@@ -1,4 +1,4 @@
-import { assert, freeBytes, isBytes } from "../../base/mod.ts";
+import { assert, freeBytes, garbage, hugeBodyBytes, isBytes } from "../../base/mod.ts";
 import { bodyHead } from "../../sql/request/mod.ts";
 import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -60,6 +60,8 @@ export class StatementPayload {
   /** Called when the engine thread has transferred a large body back. */
   returned(body: Uint8Array<ArrayBuffer>): void {
     this.#returnedBody = body;
+    // The writer's collector still counts the body, and would let 10 MB more garbage pile up while the changes are replicated.
+    if (body.length >= hugeBodyBytes) garbage.collect("other threads");
   }
 
   /** Prepares for another attempt of the same task. */

@@ -45,8 +45,11 @@ export class EntryCollector {
     this.#sizes.push(size);
     const body = entry.subarray(entryHeaderBytes, entryHeaderBytes + header.bodyBytes);
     if (header.kind === EntryKind.image) this.#images.push(imageEntryOf(header.index, body));
-    if (this.#isFull || this.#used + entry.length > this.#bytesMax) {
+    if (this.#isFull) return;
+    if (this.#used + entry.length > this.#bytesMax) {
       this.#isFull = true;
+      // Most of such a transaction has to be read back anyway, and its beginning would only occupy the leader's cache meanwhile.
+      if (isSplitEntry(header.kind, body)) this.#dropCopies();
       return;
     }
     // A split transaction without stored deltas is mostly new pages, or has followers that need whole ones.
@@ -70,13 +73,17 @@ export class EntryCollector {
     this.#first = null;
     this.#lastTerm = null;
     this.#sizes = [];
-    this.#carriedSizes = [];
     this.#images = [];
+    this.#dropCopies();
+    this.#isFull = false;
+    return batch;
+  }
+
+  #dropCopies(): void {
+    this.#carriedSizes = [];
     this.#used = 0;
     // A group that fills the buffer is rare, and replicating it takes memory of its own.
     if (this.#isFull) this.#resize(0);
-    this.#isFull = false;
-    return batch;
   }
 
   #addWhole(header: EntryHeader, entry: Uint8Array): number {

@@ -42,7 +42,7 @@ export interface EntryBatch {
   readonly lastTerm: Term | null;
   /** Content of the image entries. Their files are on this node. */
   readonly images: readonly ImageEntry[];
-  /** The entries, concatenated. The last ones may be missing if they exceeded the size limit. */
+  /** The entries, concatenated. The last ones, or all, are missing if they exceeded the size limit. */
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 

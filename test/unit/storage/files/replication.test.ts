@@ -194,6 +194,20 @@ test("the leader buffers only those whole entries of a large group commit that f
   ]);
 });
 
+test("the leader keeps no copy of a transaction that outgrows its buffer, and copies the next one again", () => {
+  const [leader, follower] = [nodeOf(1), nodeOf(2)];
+  leader.storage.shareEntries(true);
+  write(leader.storage, [range(2500)], filledSeed);
+  const large = present(leader.storage.log.takeShared(), "the large transaction");
+  expect([large.sizes.length, large.carriedSizes.length, large.bytes.length]).toEqual([leader.storage.lastIndex, 0, 0]);
+  send(leader, follower, 1 << 20);
+  const version = write(leader.storage, [[1, 2]]);
+  const small = present(leader.storage.log.takeShared(), "the small transaction");
+  mustDo(follower.storage.appendEntries(small.bytes, small.first, []));
+  follower.storage.flush();
+  expectSame(follower, version);
+});
+
 test("reading log entries respects index and byte limits, reports compacted entries, and omits unsynced ones", () => {
   const leader = nodeOf(1);
   write(leader.storage, [[1], [2], [3], [1], [2]]);
