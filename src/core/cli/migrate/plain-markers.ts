@@ -40,18 +40,19 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
   );
   const ups = worded.filter(({ text }) => up.test(text));
   const [firstUp] = ups;
-  const candidates = worded.filter((comment) => ups.includes(comment) || !isNote(sql, comment, ups));
-  const lastDown = candidates.findLast(({ text }) => down.test(text));
+  const notes = worded.filter((comment) => !ups.includes(comment) && isNote(sql, comment, ups));
+  const lastDown = worded.findLast((comment) => down.test(comment.text) && !notes.includes(comment));
   const markers = new Map<Token, Marker>();
   let isDown = false;
-  for (const comment of candidates) {
+  for (const comment of worded) {
     let marker: Marker | null = null;
     if (up.test(comment.text)) {
       // A second up section needs a down section of its own, or else it may be a remark within the undo SQL.
       const isRemark: boolean = isDown && comment !== firstUp && comment.start > (lastDown?.start ?? 0);
       marker = isRemark ? "doubtful" : "up";
     } else if (!isDown && tokenAt(sql, comment.end) !== null) {
-      marker = downMarker(comment.text, contextOf(sql, comment, firstUp, lastDown !== undefined));
+      const context = contextOf(sql, comment, firstUp, lastDown !== undefined);
+      marker = notes.includes(comment) ? noteMarker(comment.text, context) : downMarker(comment.text, context);
     }
     if (marker === null) continue;
     markers.set(comment, marker);
@@ -63,35 +64,40 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
 /** Returns whether a comment such as `-- Down:` only heads other comments, which describe how to undo the step. */
 function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[]): boolean {
   const up = ups.findLast((one) => one.start < start);
-  const laterUp = up === undefined ? ups[0] : undefined;
-  const isClear = plainWords.down.test(text);
-  // A clear marker before `-- Up` begins a down section that comes first, whatever the comments under it say.
-  if (laterUp !== undefined && isClear) return false;
   const isInHeader = onlyPreamble.test(codeOf(sql.slice(up?.end ?? 0, start)));
+  const code = codeOf(sql.slice(end));
+  // These may be the markers of an empty step, and skipping with a warning keeps the data.
+  if (up !== undefined && rowRemoval.test(code)) return false;
+  // Beside `-- Up`, a clear marker can be a note only between that and the step's SQL.
+  if (ups.length > 0 && plainWords.down.test(text) && (up === undefined || !isInHeader)) return false;
   const remarks = sql
     .slice(start, tokenAt(sql, end)?.start)
     .split(/[:\n]/)
     .slice(1)
     .map((line) => line.replace(/^\W+/, ""));
   const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
-  const code = codeOf(sql.slice(end));
   const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
   const isDescribed = remarks.some((line) => line !== "");
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
   // The down section comes first in this file, unless it is a description without SQL.
-  if (laterUp !== undefined) return codeOf(sql.slice(end, laterUp.start)) === "";
-  // A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself.
-  const describesRemoval =
-    isClear &&
-    /^(?:drop|delete|remove)/.test(codeOf(remarks.join(" "))) &&
-    !/; (?:create|insert|replace|update|alter [^;]* (?:add|rename))\b/.test(code);
-  // These may be the markers of an empty step, and skipping with a warning keeps the data.
-  if (rowRemoval.test(code) && (areBare || describesRemoval)) return false;
+  if (up === undefined && ups[0] !== undefined) return codeOf(sql.slice(end, ups[0].start)) === "";
+  if (describesRemoval(text, remarks, code)) return false;
   // As a marker, a comment in the header would leave nothing of the step.
   if (isInHeader) return quotesSql || (text.includes(":") && isDescribed);
   return quotesSql && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
 }
+
+/** A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself. */
+const describesRemoval = (comment: string, remarks: readonly string[], code: string): boolean =>
+  plainWords.down.test(comment) &&
+  rowRemoval.test(code) &&
+  /^(?:drop|delete|remove)/.test(codeOf(remarks.join(" "))) &&
+  !/; (?:create|insert|replace|update|alter [^;]* (?:add|rename))\b/.test(code);
+
+/** A note that would be a clear marker by its words gets a warning, because the step may instead be empty. */
+const noteMarker = (comment: string, { up }: Context): Marker | null =>
+  up === "before" && plainWords.down.test(comment) ? "lookalike" : null;
 
 function contextOf(sql: string, comment: Token, firstUp: Token | undefined, hasClearDown: boolean): Context {
   return {

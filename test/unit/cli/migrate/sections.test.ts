@@ -138,15 +138,8 @@ test.each([
 });
 
 test.each([
-  "-- Up: unique addresses\n-- Down:\n--   DROP INDEX j;\n\nDROP INDEX i; CREATE UNIQUE INDEX j ON a(x)",
-  "-- Up\r\n-- Down\r\n/* drop table a */\r\nCREATE TABLE a(x)",
   "-- Down:\n-- CREATE INDEX i ON a(x)\nDROP INDEX i",
-  "-- Up: tidy\n-- Down:\n--   not possible\nDELETE FROM a",
   "PRAGMA foreign_keys=ON;\n-- Up: tidy\n-- Down: CREATE INDEX i ON a(x)\nDROP INDEX i",
-  "-- Up\nCREATE TABLE a(x);\n-- Down:\n-- DROP TABLE a;\nCREATE TABLE b(x);\n-- Down:\n-- DROP TABLE b;",
-  "-- Up\nPRAGMA foreign_keys=ON; BEGIN;\n-- Down:\n-- DROP INDEX i;\nUPDATE a SET x = 1; CREATE INDEX i ON a(x); END",
-  "-- Up:\n-- Down:\n-- DROP TABLE a;\nDROP TABLE IF EXISTS a; CREATE TABLE a(x)",
-  "-- Up: add\n-- Down\n-- Just remove the table again.\nCREATE TABLE a(x)",
   "-- Down: reset x\n-- Up: fill x\nUPDATE a SET x = 1",
   "-- Down: drop both\nCREATE TABLE a(x);\n-- Up: also an index\nCREATE INDEX i ON a(x)",
 ])("%j only has a note about undoing, and runs whole", (sql) => {
@@ -154,7 +147,19 @@ test.each([
 });
 
 test.each([
+  "-- Up: unique addresses\n-- Down:\n--   DROP INDEX j;\n\nDROP INDEX i; CREATE UNIQUE INDEX j ON a(x)",
+  "-- Up\r\n-- Down\r\n/* drop table a */\r\nCREATE TABLE a(x)",
+  "-- Up\nPRAGMA foreign_keys=ON; BEGIN;\n-- Down:\n-- DROP INDEX i;\nUPDATE a SET x = 1; CREATE INDEX i ON a(x); END",
+  "-- Up: add\n-- Down\n-- Just remove the table again.\nCREATE TABLE a(x)",
+])("%j probably has a note between its markers and its SQL, and runs whole with a warning", (sql) => {
+  expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [expect.stringContaining("runs")] });
+});
+
+test.each([
   ["-- Up\n-- Down\n-- drop table a\nDROP TABLE a", "line 4"],
+  ["-- Up\n-- Nothing to do\n-- Down:\n-- for local development only\nDROP TABLE a", "line 5"],
+  ["PRAGMA foreign_keys=OFF;\n-- Up\n-- Down: drop the table\nDROP TABLE a", "line 4"],
+  ["-- Up: tidy\n-- Down:\n-- DROP TABLE b;\nDROP TABLE a; CREATE TABLE a(x)", "line 4"],
   ["-- Up\nCREATE TABLE b(x);\n-- Down\n-- DROP TABLE b;\nDROP TABLE a", "line 5"],
   ["-- Up\nCREATE TABLE a(x);\n-- Rollback\n\nDROP TABLE a;\nSELECT 1;\n", "lines 5 to 6"],
   ["-- +goose Up\nCREATE TABLE a(x);\n-- Down\nDROP TABLE a", "line 4"],
@@ -177,6 +182,11 @@ test.each([
 ])("a down section that comes first is skipped with a warning, also under %j", (remark) => {
   const { sql, warnings } = upSection(`-- Down:\n${remark}\nCREATE TABLE a(x);\n-- Up:\nCREATE TABLE b(x)`);
   expect([codeOf(sql), warnings]).toEqual(["create table b ( x )", [expect.stringContaining("is skipped")]]);
+});
+
+test("after the step's SQL, a down marker counts even above prose that begins like a statement", () => {
+  const file = "-- Up\nUPDATE a SET x = 2;\n-- Down\n-- Insert into a the old value\nINSERT INTO a VALUES(1)";
+  expect(upSection(file).sql).not.toContain("INSERT");
 });
 
 test("a comment that describes the DROP after it doesn't turn an undo script into a step", () => {
