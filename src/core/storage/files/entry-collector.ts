@@ -1,4 +1,4 @@
-import { assert, freeBytes, type Hasher, type LogIndex, type Term } from "../../base/mod.ts";
+import { assert, freeBytes, type Hasher, hugeBodyBytes, type LogIndex, type Term } from "../../base/mod.ts";
 import {
   changedBodyBytesMax,
   decodeImageBody,
@@ -25,7 +25,8 @@ export class EntryCollector {
   readonly #bytesMax: number;
   #bytes = new Uint8Array(0);
   #used = 0;
-  #isFull = false;
+  /** Size of the entries that came after the buffer was full. */
+  #skippedBytes = 0;
   #first: LogIndex | null = null;
   #lastTerm: Term | null = null;
   #sizes: number[] = [];
@@ -45,11 +46,10 @@ export class EntryCollector {
     this.#sizes.push(size);
     const body = entry.subarray(entryHeaderBytes, entryHeaderBytes + header.bodyBytes);
     if (header.kind === EntryKind.image) this.#images.push(imageEntryOf(header.index, body));
-    if (this.#isFull) return;
-    if (this.#used + entry.length > this.#bytesMax) {
-      this.#isFull = true;
-      // Most of such a transaction has to be read back anyway, and its beginning would only occupy the leader's cache meanwhile.
-      if (isSplitEntry(header.kind, body)) this.#dropCopies();
+    if (this.#skippedBytes > 0 || this.#used + entry.length > this.#bytesMax) {
+      this.#skippedBytes += entry.length;
+      // Most of such a group has to be read back anyway, and its beginning would only occupy the leader's cache meanwhile.
+      if (this.#skippedBytes >= hugeBodyBytes && this.#used > 0) this.#dropCopies();
       return;
     }
     // A split transaction without stored deltas is mostly new pages, or has followers that need whole ones.
@@ -75,7 +75,7 @@ export class EntryCollector {
     this.#sizes = [];
     this.#images = [];
     this.#dropCopies();
-    this.#isFull = false;
+    this.#skippedBytes = 0;
     return batch;
   }
 
@@ -83,7 +83,7 @@ export class EntryCollector {
     this.#carriedSizes = [];
     this.#used = 0;
     // A group that fills the buffer is rare, and replicating it takes memory of its own.
-    if (this.#isFull) this.#resize(0);
+    if (this.#skippedBytes > 0) this.#resize(0);
   }
 
   #addWhole(header: EntryHeader, entry: Uint8Array): number {

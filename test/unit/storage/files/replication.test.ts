@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type LogIndex, logIndex, Prng, present, term } from "../../../../src/core/base/mod.ts";
+import { hugeBodyBytes, type LogIndex, logIndex, Prng, present, term } from "../../../../src/core/base/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { DivergenceError } from "../../../../src/core/storage/files/entry-appender.ts";
 import { EntryCollector } from "../../../../src/core/storage/files/entry-collector.ts";
@@ -168,44 +168,33 @@ test("the leader sends new entries as compact page diffs, from which a follower 
   expect(leader.storage.log.takeShared()).toBe(null);
 });
 
-test("the leader buffers only those whole entries of a large group commit that fit for replication, but records all sizes", () => {
-  const collector = new EntryCollector(hasher, nodeOf(1).storage.writerStore, 200);
+/** Collects entries of these sizes, beginning at index 5. */
+function collected(collector: EntryCollector, sizes: readonly number[]) {
   const header = {
     kind: 1,
     segment: 1,
     groupStart: 0,
-    index: 5,
     term: 3,
     bodyBytes: 0,
     checkedBytes: 0,
     previousChecksum: 0n,
     bodyChecksum: 0n,
   };
-  for (let index = 5; index <= 9; index++) {
-    const size = index === 7 ? 128 : 64;
-    collector.add({ ...header, index } as Parameters<EntryCollector["add"]>[0], new Uint8Array(size), size);
-  }
-  const batch = collector.take();
-  expect([batch?.first, batch?.lastTerm, [...(batch?.sizes ?? [])], batch?.bytes.length]).toEqual([
-    5,
-    3,
-    [64, 64, 128, 64, 64],
-    128,
-  ]);
+  for (const [nth, size] of sizes.entries())
+    collector.add({ ...header, index: 5 + nth } as Parameters<EntryCollector["add"]>[0], new Uint8Array(size), size);
+  const batch = present(collector.take(), "the entries");
+  return [batch.first, batch.lastTerm, [...batch.sizes], [...batch.carriedSizes], batch.bytes.length];
+}
+
+test("the leader buffers only those whole entries of a large group commit that fit for replication, but records all sizes", () => {
+  const collector = new EntryCollector(hasher, nodeOf(1).storage.writerStore, 200);
+  expect(collected(collector, [64, 64, 128, 64, 64])).toEqual([5, 3, [64, 64, 128, 64, 64], [64, 64], 128]);
 });
 
-test("the leader keeps no copy of a transaction that outgrows its buffer, and copies the next one again", () => {
-  const [leader, follower] = [nodeOf(1), nodeOf(2)];
-  leader.storage.shareEntries(true);
-  write(leader.storage, [range(2500)], filledSeed);
-  const large = present(leader.storage.log.takeShared(), "the large transaction");
-  expect([large.sizes.length, large.carriedSizes.length, large.bytes.length]).toEqual([leader.storage.lastIndex, 0, 0]);
-  send(leader, follower, 1 << 20);
-  const version = write(leader.storage, [[1, 2]]);
-  const small = present(leader.storage.log.takeShared(), "the small transaction");
-  mustDo(follower.storage.appendEntries(small.bytes, small.first, []));
-  follower.storage.flush();
-  expectSame(follower, version);
+test("the leader buffers nothing of a huge group commit, and buffers the next group again", () => {
+  const collector = new EntryCollector(hasher, nodeOf(1).storage.writerStore, 200);
+  expect(collected(collector, [64, hugeBodyBytes, 64])).toEqual([5, 3, [64, hugeBodyBytes, 64], [], 0]);
+  expect(collected(collector, [64])).toEqual([5, 3, [64], [64], 64]);
 });
 
 test("reading log entries respects index and byte limits, reports compacted entries, and omits unsynced ones", () => {
