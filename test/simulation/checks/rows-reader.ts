@@ -19,7 +19,14 @@ const pauseMs = 40;
 const longChance = 0.03;
 const longMs = 4_000;
 /** Events after which no node may have some changes. */
-const losses = ["disk full", "disks nearly full", "bit rot", "disk replaced", "member lost its disk"] as const;
+const losses = [
+  "disk full",
+  "disks nearly full",
+  "bit rot",
+  "disk replaced",
+  "member lost its disk",
+  "changes before a gap erased",
+] as const;
 /** Longest time that it waits for a node to commit more. */
 const idleMs = 2_000;
 /** Interval at which a reader notices that its node has died. */

@@ -188,6 +188,7 @@ export class SimulatedNode {
           const isInline = thread.endsWith("/main");
           this.#events.changing(what, isInline);
           if (isInline && /^write \S+\/log\//.test(what)) sim.coverage.hit("main thread writes to the log");
+          if (/^remove \S+\.rows$/.test(what)) sim.coverage.hit("file of changes removed");
           if (/^rename \S+\.log /.test(what)) sim.coverage.hit("segment recycled");
           if (/^rename \S+spare-\d+ \S+\.log$/.test(what)) sim.coverage.hit("segment begun");
         },

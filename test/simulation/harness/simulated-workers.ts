@@ -119,6 +119,16 @@ export class SimulatedWorkers implements Workers {
     let deliver = (message: unknown): void => {
       early.push(message);
     };
+    /** An erasure removes the changes before a gap, such as a snapshot leaves, because the gap may hide a drop. */
+    const deliverAndWatch = (message: unknown): void => {
+      const removed = sim.coverage.count("file of changes removed");
+      try {
+        deliver(message);
+      } finally {
+        if (typeOf(message) === "erase-rows" && sim.coverage.count("file of changes removed") > removed)
+          sim.coverage.hit("changes before a gap erased");
+      }
+    };
     const wasm = borrowSqlite();
     thread.whenEnded(() => releaseSqlite(wasm));
     const ports = {
@@ -148,7 +158,7 @@ export class SimulatedWorkers implements Workers {
     thread.at(sim.nowMs + this.#place.delays.next() * 10, () => run(scope, ports));
     return {
       post: (message, transfer = []) => {
-        if (!main.isDead) toThread.post(message, transfer, (copy) => deliver(copy));
+        if (!main.isDead) toThread.post(message, transfer, deliverAndWatch);
       },
       terminate: () => exit(null),
     };
