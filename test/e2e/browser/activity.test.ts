@@ -63,36 +63,39 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf(url, `INSERT INTO "${html}" VALUES (1)`, `SELECT n FROM "${html}"`)).toEqual([[1]]);
   });
 
-  test("the console explains a tenant's top statement in that tenant, and names a member that is missing", async () => {
-    const cluster = await startCluster(["bun", "bun"]);
-    const { url } = cluster.node(1);
-    await createShop(url);
-    const columns = Array.from({ length: 100 }, (_, at) => `t.code AS column_${at}`);
-    await post(url, "/db/query?db=shop", [`SELECT ${columns} FROM "${html}" AS t WHERE buyer IN (4711, 4712, 4713)`]);
-    const recorded = async (): Promise<string> => (await fetch(`${url}/statements?db=shop`)).text();
-    await expect.poll(recorded, { timeout: 30_000 }).toMatch(/buyer IN[^}]*"rows_returned":3/);
+  variant(
+    "the console explains a tenant's top statement in that tenant, and names a member that is missing",
+    async () => {
+      const cluster = await startCluster(["bun", "bun"]);
+      const { url } = cluster.node(1);
+      await createShop(url);
+      const columns = Array.from({ length: 100 }, (_, at) => `t.code AS column_${at}`);
+      await post(url, "/db/query?db=shop", [`SELECT ${columns} FROM "${html}" AS t WHERE buyer IN (4711, 4712, 4713)`]);
+      const recorded = async (): Promise<string> => (await fetch(`${url}/statements?db=shop`)).text();
+      await expect.poll(recorded, { timeout: 30_000 }).toMatch(/buyer IN[^}]*"rows_returned":3/);
 
-    const tab = await open(`${url}/console/#activity`);
-    await tab.button("Newest").click();
-    await tab.shows(".entry > b", /\d\d:\d\d:\d\d/);
-    await tab.button("Scanned").click();
-    const scan = tab.page.locator(".entry", { hasText: "buyer IN" });
-    await tab.shows(scan, /<img src=x.*shop · .* rows scanned, 3 returned/);
-    await scan.getByRole("link", { name: "Explain" }).click();
-    await tab.shows(".grid, .fault", "SCAN t");
-    // Own SQL counts only from 100 ms on.
-    const { statements } = JSON.parse(await recorded()) as { statements: { sql: string; max_ms: number }[] };
-    expect(statements.filter(({ sql, max_ms }) => sql.includes("pragma_") && max_ms < 100)).toEqual([]);
+      const tab = await open(`${url}/console/#activity`);
+      await tab.button("Newest").click();
+      await tab.shows(".entry > b", /\d\d:\d\d:\d\d/);
+      await tab.button("Scanned").click();
+      const scan = tab.page.locator(".entry", { hasText: "buyer IN" });
+      await tab.shows(scan, /<img src=x.*shop · .* rows scanned, 3 returned/);
+      await scan.getByRole("link", { name: "Explain" }).click();
+      await tab.shows(".grid, .fault", "SCAN t");
+      // Own SQL counts only from 100 ms on.
+      const { statements } = JSON.parse(await recorded()) as { statements: { sql: string; max_ms: number }[] };
+      expect(statements.filter(({ sql, max_ms }) => sql.includes("pragma_") && max_ms < 100)).toEqual([]);
 
-    tab.expected.push(connectionLost);
-    await cluster.node(2).kill();
-    await tab.link("Activity").click();
-    await tab.button("This database").click();
-    await tab.shows(".warnings", /n2 does not answer.*\nn2 does not answer/);
-    expect(await tab.violations()).toEqual([]);
-    await tab.page.setViewportSize(telephone.viewport);
-    expect(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth")).toBe(0);
-  });
+      tab.expected.push(connectionLost);
+      await cluster.node(2).kill();
+      await tab.link("Activity").click();
+      await tab.button("This database").click();
+      await tab.shows(".warnings", /n2 does not answer.*\nn2 does not answer/);
+      expect(await tab.violations()).toEqual([]);
+      await tab.page.setViewportSize(telephone.viewport);
+      expect(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth")).toBe(0);
+    },
+  );
 
   variant("the console lists the largest tenants and tables, and explains SQL without its arguments", async () => {
     const { url } = await startNode("bun");

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
 import { post } from "../../support/node-fixture.ts";
+import { variant } from "../../support/variants.ts";
 import { music, numbers, sharedDatabase } from "./database.ts";
 import { sharedBrowser, telephone } from "./tab.ts";
 
@@ -311,31 +312,34 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     await expect.poll(async () => (await tab.cell(1000, 2).boundingBox())?.width).toBeGreaterThan(150);
   });
 
-  test("the data grid fetches only the visible rows of 300,000, even when sorted by an unindexed column", async () => {
-    await sql(
-      "CREATE TABLE many (id INTEGER PRIMARY KEY, rank)",
-      `${numbers(300_000)} INSERT INTO many SELECT i, 300001 - i FROM n`,
-    );
-    const tab = await open("about:blank");
-    const sizes: Promise<number>[] = [];
-    tab.page.on("requestfinished", (request) => {
-      if (/LIMIT 200 /.test(request.postData() ?? ""))
-        sizes.push(request.sizes().then(({ responseBodySize }) => responseBodySize));
-    });
-    await tab.page.goto(at("data/many"));
-    await tab.shows(".count", "300,000 rows");
-    await tab.press("Control+End");
-    await tab.shows(tab.cell(300_000, 1), "300000");
-    const { y: lastY = 0 } = (await tab.cell(300_000, 1).boundingBox()) ?? {};
-    expect(lastY).toBeGreaterThan(700);
-    expect(lastY).toBeLessThan(772);
-    await tab.page.getByRole("columnheader", { name: "rank" }).click();
-    await tab.shows(tab.cell(1, 1), "300000");
-    await tab.press("PageDown", "Control+ArrowDown");
-    await tab.shows(tab.cell(300_000, 2), "300000");
-    expect(sizes.length).toBeGreaterThan(2);
-    expect(Math.max(...(await Promise.all(sizes)))).toBeLessThan(10_000);
-  });
+  variant(
+    "the data grid fetches only the visible rows of 300,000, even when sorted by an unindexed column",
+    async () => {
+      await sql(
+        "CREATE TABLE many (id INTEGER PRIMARY KEY, rank)",
+        `${numbers(300_000)} INSERT INTO many SELECT i, 300001 - i FROM n`,
+      );
+      const tab = await open("about:blank");
+      const sizes: Promise<number>[] = [];
+      tab.page.on("requestfinished", (request) => {
+        if (/LIMIT 200 /.test(request.postData() ?? ""))
+          sizes.push(request.sizes().then(({ responseBodySize }) => responseBodySize));
+      });
+      await tab.page.goto(at("data/many"));
+      await tab.shows(".count", "300,000 rows");
+      await tab.press("Control+End");
+      await tab.shows(tab.cell(300_000, 1), "300000");
+      const { y: lastY = 0 } = (await tab.cell(300_000, 1).boundingBox()) ?? {};
+      expect(lastY).toBeGreaterThan(700);
+      expect(lastY).toBeLessThan(772);
+      await tab.page.getByRole("columnheader", { name: "rank" }).click();
+      await tab.shows(tab.cell(1, 1), "300000");
+      await tab.press("PageDown", "Control+ArrowDown");
+      await tab.shows(tab.cell(300_000, 2), "300000");
+      expect(sizes.length).toBeGreaterThan(2);
+      expect(Math.max(...(await Promise.all(sizes)))).toBeLessThan(10_000);
+    },
+  );
 
   test("the data grid updates live in four browser tabs, and a hidden tab catches up when it is shown", async () => {
     await sql(...music);

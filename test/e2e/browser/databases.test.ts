@@ -3,6 +3,7 @@ import { open as connect } from "../../../src/runtime/web/client.ts";
 import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
 import { post } from "../../support/node-fixture.ts";
+import { variant } from "../../support/variants.ts";
 import { music } from "./database.ts";
 import { sharedBrowser, telephone } from "./tab.ts";
 
@@ -44,7 +45,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows("main .empty", /no such database: templat$/);
   });
 
-  test("the console offers the named databases with their versions if the default one is empty", async () => {
+  variant("the console offers the named databases with their versions if the default one is empty", async () => {
     const { url } = (await startCluster(["bun"])).node(1);
     const db = await connect({ url });
     for (let nth = 10; nth < 22; nth++) await db.databases.create(`customer-${nth}`);

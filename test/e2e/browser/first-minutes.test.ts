@@ -5,7 +5,7 @@ import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
 import type { ClusterProcess } from "../../support/cluster-process.ts";
 import { isFullTier } from "../../support/tier.ts";
-import { variant } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser, type Tab } from "./tab.ts";
 
@@ -161,10 +161,12 @@ describe.skipIf(!hasChromium)("the console", () => {
     return tab;
   }
 
-  test.each([
-    ["before the commit", "db/execute"],
-    ["after the commit but before the response", "db/transaction/commit"],
-  ])("the console saves edits exactly once if its node, the leader, dies %s", async (_, path) => {
+  test.each(
+    firstInCi([
+      ["after the commit but before the response", "db/transaction/commit"],
+      ["before the commit", "db/execute"],
+    ] as const),
+  )("the console saves edits exactly once if its node, the leader, dies %s", async (_, path) => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     const tab = await edit(cluster, leader.url);

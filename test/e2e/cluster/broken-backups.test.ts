@@ -86,7 +86,7 @@ variant("a backup completes while an endless query runs on a node with -readers=
   stop();
 });
 
-test("a follower aborts a forwarded backup when the leader freezes", async () => {
+variant("a follower aborts a forwarded backup when the leader freezes", async () => {
   const [leader, follower] = await filledCluster();
   const body = await beginBackup(follower, "&compress");
   leader.pause();

@@ -16,7 +16,7 @@ import {
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { variant } from "../../support/variants.ts";
+import { firstInCi, variant } from "../../support/variants.ts";
 import { DnsServer } from "./dns-server.ts";
 
 /** Prefix of a command that asks this name server only. */
@@ -82,7 +82,7 @@ describe("automatic node discovery, through a registered leader", () => {
     ["etcd-kv", async () => ({ endpoints: [await startEtcd()] })],
     ["consul-kv", async () => ({ address: await startConsul(), token: "$DISCO_TOKEN" })],
   ] as const;
-  test.each(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv"))(
+  test.each(firstInCi(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv")))(
     "three nodes that start together with -disco-mode %s form one cluster",
     async (mode, start) => {
       vi.stubEnv("DISCO_TOKEN", "secret");

@@ -21,7 +21,7 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
     const ownRoles: readonly Role[] = isFullTier ? roles : [database === null ? "leader" : "follower"];
     // CI tries compression and loads of text only on the longer way, through the follower.
     const hasAllFormats = database !== null || isFullTier;
-    fileLoads(sweep, ownRoles, hasAllFormats ? ["sqlite", "sqlite.gz"] : ["sqlite"]);
+    fileLoads(sweep, ownRoles, firstInCi(database === null ? ["sqlite", "sqlite.gz"] : ["sqlite.gz", "sqlite"]));
     for (const role of ownRoles) downloads(sweep, role, hasAllFormats);
     // These move the whole file, whichever database has the table, so CI runs them only once.
     if (database === null || isFullTier) {
@@ -29,7 +29,7 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
       clusterRestores(sweep);
       snapshotTransfer(sweep);
     }
-    if (database !== null) copyAndErasure(sweep, ownRoles);
+    if (database !== null) copyAndErasure(sweep, noneInCi(ownRoles));
     if (hasAllFormats) textLoads(sweep, ownRoles);
   });
 }
@@ -48,10 +48,9 @@ function fileLoads(sweep: Sweep, ownRoles: readonly Role[], formats: readonly ("
 function downloads(sweep: Sweep, role: Role, compresses: boolean): void {
   for (const parameters of [
     "fmt=binary",
-    "fmt=delete",
     "vacuum",
     ...(compresses ? ["compress"] : []),
-    "noleader",
+    ...noneInCi(["fmt=delete", "noleader"]),
     "fmt=sql",
   ])
     sweep.stream(`a large backup with ${parameters} from the ${role} is complete`, async () => {
@@ -62,7 +61,7 @@ function downloads(sweep: Sweep, role: Role, compresses: boolean): void {
       else table.expectInFile(await cluster.save(plain));
     });
 
-  for (const format of ["csv", "ndjson", "json"] as const)
+  for (const format of firstInCi(["csv", "ndjson", "json"] as const))
     sweep.stream(`a large ${format} export from the ${role} is complete`, async () => {
       const { cluster, table } = sweep;
       const parameters = `q=${encodeURIComponent(selectAll)}${format === "json" ? "" : `&fmt=${format}`}`;

@@ -68,10 +68,12 @@ test.each(firstInCi([4 * dayMs, -4 * dayMs]))(
   },
 );
 
-test.each([
-  ["running", { status: 0, stderr: expect.not.stringContaining("warning") }, "has jumped ahead by 5s"],
-  ["frozen", { status: 0, stderr: expect.stringContaining("the clocks disagreed") }, "s behind that of the store"],
-] as const)(
+test.each(
+  firstInCi([
+    ["running", { status: 0, stderr: expect.not.stringContaining("warning") }, "has jumped ahead by 5s"],
+    ["frozen", { status: 0, stderr: expect.stringContaining("the clocks disagreed") }, "s behind that of the store"],
+  ] as const),
+)(
   "a restore by time is right or warned of after a suspension with the wall clock %s",
   async (wallClock, result, logged) => {
     const node = new NodeWithClock();

@@ -1,15 +1,18 @@
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 /** Too long for the main thread, which abandons its attempt. */
 const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 100000)";
 const redacted = (sql: string): string => sql.replace(/\d+/g, "?");
 
-test.each([
-  ["node", "0"],
-  ["bun", "2"],
-] as const)("%s with %s serving threads counts each statement once, and none of its own", async (runtime, threads) => {
+test.each(
+  firstInCi([
+    ["bun", "2"],
+    ["node", "0"],
+  ] as const),
+)("%s with %s serving threads counts each statement once, and none of its own", async (runtime, threads) => {
   const { url } = await startNode(runtime, undefined, ["-http-threads", threads]);
   await fetch(`${url}/databases/shop`, { method: "POST" });
   const expected: string[] = [];

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
 import { ask } from "../../support/raw-http.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { BusyClients } from "../runtimes/busy-clients.ts";
 
-test.each(["node", "bun", "deno"] as const)(
+test.each(runtimesFor("node"))(
   "a stopping node on %s fails /readyz, and drains busy clients without dropping a request",
   async (runtime) => {
     const server = await startNode(runtime);

@@ -1,6 +1,6 @@
 import { test } from "vitest";
-import { isFullTier, runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
-import { Child, runtimes } from "./child.ts";
+import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
+import { Child } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";
 
 /** `node --watch` sets this variable. Node's threads then post messages of their own. */
@@ -8,11 +8,9 @@ const watched = ["env", "WATCH_REPORT_DEPENDENCIES=1"];
 
 // The bodies are `library-cases.ts`, `live-cases.ts` and `remote-cases.ts`; they run inside each runtime.
 test.concurrent.for([
-  // In CI, the integration tests already embed the library on Node.
-  ...runtimes
-    .filter((runtime) => isFullTier || runtime !== "node")
-    .map((runtime) => ({ runtime, place: "embedded", count: 29 })),
-  ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 26 })),
+  // In CI, each runtime has one place, and the integration tests embed the library on Node.
+  ...runtimesFor("bun").map((runtime) => ({ runtime, place: "embedded", count: 29 })),
+  ...runtimesFor("deno").map((runtime) => ({ runtime, place: "remote", count: 26 })),
 ])(
   "the library's API tests pass on $runtime with the $place database, and the process then exits by itself",
   async ({ runtime, place, count }, { expect, skip }) => {

@@ -79,10 +79,10 @@ test("simulated clusters violate no invariant under injected faults, and the run
   expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
 });
 
-test("a simulated tenant that outruns the sweeps doesn't keep growing the file", { timeout: 900_000 }, async () => {
+variant("a simulated tenant that outruns the sweeps doesn't keep growing the file", { timeout: 900_000 }, async () => {
   const failed: string[] = [];
-  const overrides: Overrides = { voters: isFullTier ? 3 : 1, replicas: 0, uses: ["rewrites"], disasters: [] };
-  const range: SeedRange = { ...quietly, first: 1, count: isFullTier ? 4 : 1, stride: 1, overrides };
+  const overrides: Overrides = { voters: 3, replicas: 0, uses: ["rewrites"], disasters: [] };
+  const range: SeedRange = { ...quietly, first: 1, count: 4, stride: 1, overrides };
   await runInProcess(program, range, ({ seed, violation }) => {
     if (violation !== null)
       failed.push(`npm run sim -- --seed ${seed}${flagsOf(overrides)} --rewrites --trace: ${violation.property}`);
@@ -91,35 +91,40 @@ test("a simulated tenant that outruns the sweeps doesn't keep growing the file",
   expect(failed).toEqual([]);
 });
 
-test("in a simulated cluster, retried writes apply once and a lock has one holder at a time", {
-  timeout: 900_000,
-}, async () => {
-  const coverage = new Coverage();
-  const failed: string[] = [];
-  const overrides: Overrides = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
-  const range: SeedRange = { ...quietly, first: 9, count: isFullTier ? 12 : 1, stride: 1, overrides };
-  await runInProcess(program, range, ({ seed, violation, coverage: reached }) => {
-    coverage.add(reached);
-    if (violation !== null)
-      failed.push(`npm run sim -- --seed ${seed}${flagsOf(overrides)} --keys --leases --trace: ${violation.property}`);
-    return "go on";
-  });
-  expect(failed).toEqual([]);
-  expect(["write replayed", "lock taken over"].filter((name) => coverage.count(name) === 0)).toEqual([]);
-});
+variant(
+  "in a simulated cluster, retried writes apply once and a lock has one holder at a time",
+  {
+    timeout: 900_000,
+  },
+  async () => {
+    const coverage = new Coverage();
+    const failed: string[] = [];
+    const overrides: Overrides = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
+    const range: SeedRange = { ...quietly, first: 9, count: 12, stride: 1, overrides };
+    await runInProcess(program, range, ({ seed, violation, coverage: reached }) => {
+      coverage.add(reached);
+      if (violation !== null)
+        failed.push(
+          `npm run sim -- --seed ${seed}${flagsOf(overrides)} --keys --leases --trace: ${violation.property}`,
+        );
+      return "go on";
+    });
+    expect(failed).toEqual([]);
+    expect(["write replayed", "lock taken over"].filter((name) => coverage.count(name) === 0)).toEqual([]);
+  },
+);
 
-test("in a simulated cluster, a cancellation tells both sides the truth", { timeout: 900_000 }, async () => {
+variant("in a simulated cluster, a cancellation tells both sides the truth", { timeout: 900_000 }, async () => {
   const coverage = new Coverage();
   const failed: string[] = [];
   const overrides: Overrides = { voters: 3, replicas: 0, uses: ["cancellations"] };
-  const hasEndedOne = (): boolean => coverage.count("cancellation answered with 200") > 0;
   await runInProcess(program, { ...quietly, first: 1, count: 12, stride: 1, overrides }, (result) => {
     coverage.add(result.coverage);
     if (result.violation !== null)
       failed.push(`npm run sim -- --seed ${result.seed}${flagsOf(overrides)} --cancellations --trace`);
-    return !isFullTier && hasEndedOne() ? "stop" : "go on";
+    return "go on";
   });
-  expect([failed, hasEndedOne()]).toEqual([[], true]);
+  expect([failed, coverage.count("cancellation answered with 200") > 0]).toEqual([[], true]);
 });
 
 test("the simulator is deterministic for a given seed", { timeout: 300_000 }, async () => {
@@ -150,11 +155,12 @@ test.each([
 ])("simulated %s", async (_, flag, kind) => {
   const violations: SeedResult["violation"][] = [];
   const overrides = { ...quietly.overrides, ...kind };
-  await runInProcess(program, { ...quietly, first: 4, count: 2, stride: 1, overrides }, ({ violation }) => {
+  const count = isFullTier ? 2 : 1;
+  await runInProcess(program, { ...quietly, first: 4, count, stride: 1, overrides }, ({ violation }) => {
     violations.push(violation);
     return "go on";
   });
-  expect(violations, `npm run sim -- ${flag} --from 4 --seeds 2`).toEqual([null, null]);
+  expect(violations, `npm run sim -- ${flag} --from 4 --seeds ${count}`).toEqual(Array(count).fill(null));
 });
 
 test("generated SQL gets the answers of plain SQLite, and reaches the rare paths", { timeout: 1_800_000 }, async () => {

@@ -1,8 +1,10 @@
 /** A leader of 0.6.0 checks one client's credentials for a whole batch, and later ones those of each write. */
+
 import { expect, test } from "vitest";
 import { idleCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
+import { firstInCi } from "../../support/variants.ts";
 import { admin, callWith, createToken, keyedFlags } from "../cluster/keyed-calls.ts";
 
 const checkoutFor = releaseCheckout("0.6.0");
@@ -43,7 +45,7 @@ async function queue(
   return { rows: results[0].values[0][0], entries: (await clear()) - before - 1 };
 }
 
-test.for(["this release", "0.6.0"])(
+test.for(firstInCi(["0.6.0", "this release"]))(
   "queued writes of many clients share a log entry and keep their own rights under a leader of %s",
   async (release, context) => {
     const flags = [`-write-queue-batch-size=${batchSize}`, "-write-queue-timeout=0"];

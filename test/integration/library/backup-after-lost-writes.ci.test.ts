@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { rowsOf } from "../../support/embedded-fleet.ts";
 import { open } from "../../support/this-runtime.ts";
-import { firstInCi } from "../../support/variants.ts";
+import { firstInCi, noneInCi } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const patient = { timeout: 30_000 };
@@ -48,9 +48,9 @@ async function backedUp(isEncrypted = false) {
 
 test.each([
   ["a plain file", false, 0],
-  ["an encrypted file", true, 0],
+  ...noneInCi([["an encrypted file", true, 0]] as const),
   ["the end of an encrypted file", true, -16],
-])("a restore succeeds after the node has found zeros in place of %s", async (_, isEncrypted, from) => {
+] as const)("a restore succeeds after the node has found zeros in place of %s", async (_, isEncrypted, from) => {
   const { lines, start, restoredRows, filesOf } = await backedUp(isEncrypted);
   const newest = filesOf(0).at(-1) ?? "";
   writeFileSync(newest, readFileSync(newest).fill(0, from && readFileSync(newest).length + from));

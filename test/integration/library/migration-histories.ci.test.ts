@@ -180,7 +180,7 @@ class History {
   }
 }
 
-test.each(Array.from({ length: isFullTier ? 10 : 5 }, (_, at) => firstSeed + at))(
+test.each(Array.from({ length: isFullTier ? 10 : 2 }, (_, at) => firstSeed + at))(
   "no step runs twice, and a run that succeeds has left none out (seed %i)",
   async (seed) => {
     await node.databases.create(`seed-${seed}`);

@@ -1,7 +1,9 @@
 /** Tests how one step of a migration runs: its transaction, its errors and its foreign keys. */
+
 import { afterAll, describe, expect, test } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { open } from "../../support/this-runtime.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 const node = await open({ memory: true });
 /** The bodies of the requests since the last setup. */
@@ -153,7 +155,7 @@ describe("the foreign key check", () => {
     await expect(db.migrate(["INSERT INTO other VALUES(42)"])).rejects.toThrow("a row of Child refers");
   });
 
-  test.for([1, 2, 3, 4])("agrees with SQLite's check of the whole database (seed %i)", async (seed) => {
+  test.for(firstInCi([1, 2, 3, 4]))("agrees with SQLite's check of the whole database (seed %i)", async (seed) => {
     let state = seed * 7919;
     const below = (limit: number): number => {
       state = (state * 48_271) % 2_147_483_647;

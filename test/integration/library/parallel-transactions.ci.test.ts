@@ -1,4 +1,5 @@
 /** Overlapping transactions must store and return the same data as some serial execution in plain SQLite. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { Rng } from "../../support/rng.ts";
 import { interpret, Ledger, type Run, SerialOracle } from "../../support/serial-oracle.ts";
 import { open } from "../../support/this-runtime.ts";
 import { firstSeed, isFullTier } from "../../support/tier.ts";
+import { noneInCi } from "../../support/variants.ts";
 
 const seeds = isFullTier ? 80 : 4;
 const rounds = 5;
@@ -85,10 +87,10 @@ afterAll(async () => {
 });
 
 describe.each([
-  ["the default database", inMemory, inMemory],
+  ...noneInCi([["the default database", inMemory, inMemory]] as const),
   ["a named database", inMemory.database("named"), attaching],
   ["with threads and change capture", onDisk, onDisk],
-])("parallel transactions (%s)", (place, db, marker) => {
+] as const)("parallel transactions (%s)", (place, db, marker) => {
   let tables = 0;
   async function play(seed: number, kind: "random" | "independent" | "overtaking"): Promise<number> {
     const rng = new Rng(seed, place);

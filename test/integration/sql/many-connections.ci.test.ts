@@ -1,9 +1,11 @@
 /** Short histories in which a node's connections once disagreed. `test/simulation/sql` searches for more. */
+
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { keyFile } from "../../support/fixed-key.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
+import { firstInCi } from "../../support/variants.ts";
 
 type Result = { error?: { message: string }; response: { result: { rows: { value?: string }[][] } } };
 
@@ -41,7 +43,7 @@ const people = "CREATE TABLE person(fax, name, email); CREATE INDEX by_email ON 
 const insertAda = "INSERT INTO person(name, email) VALUES('Ada', 'ada@example.com')";
 const ada = { fax: null, name: "Ada", email: "ada@example.com" };
 
-describe.each([null, "acme"])("in the database %s", (name) => {
+describe.each(firstInCi([null, "acme"]))("in the database %s", (name) => {
   test("a failed DROP COLUMN doesn't move the values of a later insert", async () => {
     const { db, newStream } = await start(name);
     await db.exec(`${people}; CREATE VIEW faxes AS SELECT fax FROM person`);

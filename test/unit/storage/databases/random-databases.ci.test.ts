@@ -1,13 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
+import { isFullTier } from "../../../support/tier.ts";
 import { type Ask, GroupEngine, resultText, sqlite } from "../writer/group-fixture.ts";
 import { copyOf, DatabasesEngine, fill, runInTwin } from "./databases-fixture.ts";
 
 const instance = await sqlite();
 const names = ["a", "b", "c", "d", "e"];
 const pageSizes = [4096, 512, 65_536, 1024];
-const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? 4);
+const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? (isFullTier ? 4 : 2));
 
 /** Returns a function that draws a number below its argument. */
 function drawing(seed: number): (below: number) => number {

@@ -11,12 +11,13 @@ import {
 } from "../../../../src/core/storage/databases/mod.ts";
 import { historySql, templateSql } from "../../../support/aged-fleet.ts";
 import { Rng } from "../../../support/rng.ts";
+import { isFullTier } from "../../../support/tier.ts";
 import { clock, GroupEngine, resultText, sqlite } from "../writer/group-fixture.ts";
 import { ask, copyOf, DatabasesEngine, fill, runInTwin } from "./databases-fixture.ts";
 
 const instance = await sqlite();
 const mebibyte = 1024 * 1024;
-const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? 4);
+const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? (isFullTier ? 4 : 2));
 const opened: { close(): void }[] = [];
 afterEach(() => {
   for (const each of opened.splice(0).reverse()) each.close();

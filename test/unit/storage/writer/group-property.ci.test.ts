@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
+import { firstInCi } from "../../../support/variants.ts";
 import { GroupEngine, sqlite } from "./group-fixture.ts";
 import { ask, contents, load, schema } from "./random-requests.ts";
 
@@ -12,7 +13,7 @@ function freshEngine(instance: Sqlite, foreignKeys: boolean): GroupEngine {
 
 const runs = Number(process.env.QUOLITE_PROPERTY_RUNS ?? "150");
 
-test.each([false, true])(
+test.each(firstInCi([true, false]))(
   "a group commit gives the same results and data as running its requests one by one (foreign keys: %s)",
   async (foreignKeys) => {
     const instance = await sqlite();

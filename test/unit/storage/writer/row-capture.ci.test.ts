@@ -5,6 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
 import { type LoaderServices, loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
+import { firstInCi } from "../../../support/variants.ts";
 import { entropy, wasm } from "../workers/worker-double.ts";
 import { ChangedCopy, rowsOf } from "./changed-copy.ts";
 import { type Ask, clock, GroupEngine, sqlite } from "./group-fixture.ts";
@@ -200,7 +201,7 @@ test("clients can't access the internal table sqlite_savepoints", async () => {
     expect(engine.run({ sql: [sql] })).toEqual(['{"results":[{"error":"no such table: sqlite_savepoints"}]}']);
 });
 
-test.each([false, true])(
+test.each(firstInCi([true, false]))(
   "change capture does not alter the results of random requests, and replay reproduces their rows (foreign keys: %s)",
   async (foreignKeys) => {
     const instance = await sqlite();
