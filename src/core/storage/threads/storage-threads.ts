@@ -87,6 +87,7 @@ export class StorageThreads {
   /** Messages that wait for `startBackground`. Null afterwards. */
   #heldMessages: ToBackground[] | null = [];
   #isOpen = false;
+  #isClosing = false;
   /** Bytes logged since startup. */
   #loggedBytes = 0;
 
@@ -129,6 +130,7 @@ export class StorageThreads {
 
   toEngine(message: ToEngine, transfer?: readonly ArrayBuffer[]): void {
     if (message.type === "run-group") this.#metrics.writer.posted(message.jobId);
+    if (message.type === "stop") this.#isClosing = true;
     if (this.inline?.intercept(message) === true) return;
     if (message.type === "append-entries") countAppend(this.#appendsPosted);
     this.#engine.post(message, transfer);
@@ -224,6 +226,8 @@ export class StorageThreads {
   }
 
   #fromBackground(message: FromBackground): void {
+    // The closing engine renames files that the background thread may still be using, and checks its own work.
+    if (this.#isClosing && message.type === "failed") return;
     this.#metrics.fromBackground(message);
     if (heavyWorkEnds.has(message.type)) this.inline?.changeHeavyWork(-1);
     handleMessage(this.#backgroundHandlers, message);
