@@ -25,7 +25,8 @@ interface Context {
 const verb =
   /^(?:alter|analyze|begin|commit|create|delete|drop|insert|pragma|reindex|replace|savepoint|select|update|vacuum|with|;)$/;
 const removal = /^(?:(?:pragma|begin)[^;]*; )*(?:drop|delete|alter [^;]* drop)\b/;
-const rowRemoval = /^(?:(?:pragma|begin|drop)[^;]*; )*(?:drop table|delete|alter [^;]* drop)\b/;
+const rowRemoval = /(?:^|; )(?:drop table|delete|alter [^;]* drop)\b/;
+const laterOverwrite = /; (?:update|replace|insert or replace)\b/;
 const onlyPreamble = /^(?:(?:pragma (?:defer_)?foreign_keys|begin)[^;]*(?:; ?|$))*$/;
 const statementStart =
   /^(?:(?:create|drop|alter) (?:unique |virtual )?(?:table|index|view|trigger)|delete from|(?:insert|replace) (?:into|or)|update \S+ set) /;
@@ -66,10 +67,10 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   const up = ups.findLast((one) => one.start < start);
   const isInHeader = onlyPreamble.test(codeOf(sql.slice(up?.end ?? 0, start)));
   const code = codeOf(sql.slice(end));
-  // These may be the markers of an empty step, and skipping with a warning keeps the data.
-  if (up !== undefined && rowRemoval.test(code)) return false;
-  // Beside `-- Up`, a clear marker can be a note only between that and the step's SQL.
-  if (ups.length > 0 && plainWords.down.test(text) && (up === undefined || !isInHeader)) return false;
+  // These may be the markers of an empty step, and skipping or refusing the SQL keeps the data.
+  if (up !== undefined && mayLoseData(code)) return false;
+  // In a file with `-- Up`, a clear marker can be a note only between the first `-- Up` and the SQL.
+  if (ups.length > 0 && plainWords.down.test(text) && (up !== ups[0] || !isInHeader)) return false;
   const remarks = sql
     .slice(start, tokenAt(sql, end)?.start)
     .split(/[:\n]/)
@@ -87,6 +88,10 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   if (isInHeader) return quotesSql || (text.includes(":") && isDescribed);
   return quotesSql && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
 }
+
+/** An overwrite counts only in SQL that begins like a down section, because many steps fill a column. */
+const mayLoseData = (code: string): boolean =>
+  rowRemoval.test(code) || (removal.test(code) && laterOverwrite.test(code));
 
 /** A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself. */
 const describesRemoval = (comment: string, remarks: readonly string[], code: string): boolean =>

@@ -189,6 +189,21 @@ test("after the step's SQL, a down marker counts even above prose that begins li
   expect(upSection(file).sql).not.toContain("INSERT");
 });
 
+test.each([
+  "UPDATE a SET x = NULL; DROP TABLE b",
+  "CREATE TABLE t2(a); INSERT INTO t2 SELECT a FROM t; DROP TABLE t; ALTER TABLE t2 RENAME TO t",
+  "DROP INDEX i; UPDATE a SET x = NULL",
+])("the described down section %j of an empty step doesn't run", (undo) => {
+  const { sql } = upSection(`-- Up\n-- Nothing to do\n-- Down:\n-- for local development only\n${undo}`);
+  expect(codeOf(sql)).toBe("");
+});
+
+test("a described down section of an empty second up section is skipped", () => {
+  const file = "-- Up\nCREATE TABLE a(x);\n-- Down\nDROP TABLE a;\n-- Up\n-- Down:\n-- later\nDROP VIEW v;";
+  const { sql, refusal } = upSection(file);
+  expect([codeOf(sql), refusal]).toEqual(["create table a ( x ) ;", null]);
+});
+
 test("a comment that describes the DROP after it doesn't turn an undo script into a step", () => {
   expect(upSection("-- Down\n-- drop table a\nDROP TABLE a").refusal).toContain("may undo the step");
 });
