@@ -70,6 +70,7 @@ export class SimulatedNode {
   #clockOffsetMs = 0;
   #waitingMost = 0;
   #hasOpened = false;
+  #hasInstalledSnapshot = false;
   #isStopping = false;
   /** The node has told its operator that the webhook will not get earlier changes. */
   changesLostBefore = 0;
@@ -188,13 +189,17 @@ export class SimulatedNode {
           const isInline = thread.endsWith("/main");
           this.#events.changing(what, isInline);
           if (isInline && /^write \S+\/log\//.test(what)) sim.coverage.hit("main thread writes to the log");
-          if (/^remove \S+\.rows$/.test(what)) sim.coverage.hit("file of changes removed");
+          if (this.#hasInstalledSnapshot && /^remove \S+\.rows$/.test(what))
+            sim.coverage.hit("changes removed after a snapshot");
           if (/^rename \S+\.log /.test(what)) sim.coverage.hit("segment recycled");
           if (/^rename \S+spare-\d+ \S+\.log$/.test(what)) sim.coverage.hit("segment begun");
         },
         written: (path, bytes, position) => this.#events.written(path, bytes, position),
         synced: (path) => this.#events.synced(path),
-        engineOutput: (message) => this.#events.engineOutput(message),
+        engineOutput: (message) => {
+          if (message.type === "snapshot-installed") this.#hasInstalledSnapshot = true;
+          this.#events.engineOutput(message);
+        },
         faulted: (what) => {
           sim.line(this.name, `I/O error: ${what}`);
           this.#events.faulted(what);

@@ -121,11 +121,11 @@ export class SimulatedWorkers implements Workers {
     };
     /** An erasure removes the changes before a gap, such as a snapshot leaves, because the gap may hide a drop. */
     const deliverAndWatch = (message: unknown): void => {
-      const removed = sim.coverage.count("file of changes removed");
+      const removed = sim.coverage.count("changes removed after a snapshot");
       try {
         deliver(message);
       } finally {
-        if (typeOf(message) === "erase-rows" && sim.coverage.count("file of changes removed") > removed)
+        if (typeOf(message) === "erase-rows" && sim.coverage.count("changes removed after a snapshot") > removed)
           sim.coverage.hit("changes before a gap erased");
       }
     };
