@@ -146,7 +146,7 @@ variant(
   },
 );
 
-variant("a secured replica that is killed serves its rows and tokens while the hub is silent", async () => {
+test("a secured replica that is killed serves its rows and tokens while the hub is silent", async () => {
   const keyFile = join(workspace(), "cluster.key");
   writeFileSync(keyFile, clusterKey);
   const cluster = await startCluster([anyRuntime], ["-cluster-key", keyFile]);

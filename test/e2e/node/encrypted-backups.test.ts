@@ -167,7 +167,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     await expect.poll(() => statusOf(again)).toMatchObject({ replication: { shipping: true } });
   });
 
-  variant("a new leader continues an encrypted replica incrementally, without the private key", async () => {
+  test("a new leader continues an encrypted replica incrementally, without the private key", async () => {
     const [key, backups] = [newKey(), newBackups()];
     const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...backups.flags, ...key.flags]);
     const first = await cluster.leader();

@@ -43,7 +43,7 @@ const people = "CREATE TABLE person(fax, name, email); CREATE INDEX by_email ON 
 const insertAda = "INSERT INTO person(name, email) VALUES('Ada', 'ada@example.com')";
 const ada = { fax: null, name: "Ada", email: "ada@example.com" };
 
-describe.each(firstInCi([null, "acme"]))("in the database %s", (name) => {
+describe.each(firstInCi(["acme", null]))("in the database %s", (name) => {
   test("a failed DROP COLUMN doesn't move the values of a later insert", async () => {
     const { db, newStream } = await start(name);
     await db.exec(`${people}; CREATE VIEW faxes AS SELECT fax FROM person`);
