@@ -114,6 +114,11 @@ export async function numberOf(node: MemberProcess, sql: string, parameters = ""
   return Number(value);
 }
 
+/** Returns the value of a series of `/metrics`. */
+export async function metric(node: MemberProcess, name: string): Promise<number> {
+  return Number(new RegExp(`^${name} (.+)$`, "m").exec((await ask(node, "/metrics")).text)?.[1]);
+}
+
 /** Repeats the attempt until it does not throw. After the timeout, throws the last error. */
 export async function eventually<T>(attempt: () => Promise<T> | T, timeoutMs = 60_000): Promise<T> {
   const sinceMs = performance.now();

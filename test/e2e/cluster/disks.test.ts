@@ -10,6 +10,7 @@ import {
   giveUpLeadership,
   idleCluster,
   later,
+  metric,
   startCluster,
   threeNodes,
   write,
@@ -51,10 +52,6 @@ async function hang(node: MemberProcess, skip: TestContext["skip"]): Promise<() 
 async function readiness(node: MemberProcess): Promise<string> {
   const { status, text } = await ask(node, "/readyz");
   return `${status} ${text.split("\n").at(-1)}`;
-}
-
-async function metric(node: MemberProcess, name: string): Promise<number> {
-  return Number(new RegExp(`^${name} (.+)$`, "m").exec((await ask(node, "/metrics")).text)?.[1]);
 }
 
 const stalled = /^503 \[\+\]disk stalled: /;

@@ -1,6 +1,6 @@
 /** Writes that wait for the writer get the same responses from 0.2.0 and from this checkout. */
 import { describe, expect, onTestFinished, type TestContext, test } from "vitest";
-import { ask, execute, idleCluster, later, numberOf, write } from "../../support/cluster-fixture.ts";
+import { ask, eventually, execute, idleCluster, metric, numberOf, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
@@ -25,13 +25,17 @@ async function writeOf(node: MemberProcess, durationMs: number): Promise<string>
   return counting(Math.round((rows * durationMs) / fastestMs));
 }
 
+const untilGaugeIs = (node: MemberProcess, name: string, value: number): Promise<void> =>
+  eventually(async () => expect(await metric(node, name)).toBe(value));
+
 /** Fills the engine's two groups until the returned function is called, so that the following writes form one group. */
 async function occupy(leader: MemberProcess): Promise<() => void> {
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
-  for (let group = 0; group < 2; group++) {
+  for (let group = 1; group <= 2; group++) {
     ask(leader, "/db/execute", { ...postOf([counting(-1)]), signal: stop.signal }).catch(() => undefined);
-    await later(300);
+    await untilGaugeIs(leader, "quolite_requests_active", group);
+    await untilGaugeIs(leader, "quolite_write_queue_requests", 0);
   }
   return () => stop.abort();
 }
@@ -58,7 +62,7 @@ describe.for(["0.2.0", "this checkout"])("writes that wait for the writer, in %s
       const sql = await writeOf(leader, durationMs);
       const release = await occupy(leader);
       const answers = Promise.all(Array.from({ length: count }, async () => (await execute(leader, [sql])).text));
-      await later(500);
+      await untilGaugeIs(leader, "quolite_write_queue_requests", count);
       release();
       expect(await answers).toEqual(Array(count).fill(written));
       expect(await numberOf(leader, "SELECT count(*) FROM t")).toBe(count);
