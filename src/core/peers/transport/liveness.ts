@@ -134,7 +134,9 @@ export class Liveness {
   isReportDue(nowMs: number, isChecked: boolean): boolean {
     const sincePongMs = nowMs - this.#pongedAtMs;
     if (this.#isFrameSlow(nowMs)) return sincePongMs >= slowFrameMs;
-    return isChecked && sincePongMs >= checkIntervalMs && this.#bytesSincePong >= reportBytesMin;
+    if (!isChecked || sincePongMs < checkIntervalMs) return false;
+    // The peer can't see that this node's link is full of data for others, and would wait too long for the answer to a ping.
+    return this.#bytesSincePong >= reportBytesMin || this.#nodeCongestion.isPresent;
   }
 
   /** Records that a pong is being sent, and returns its content. */

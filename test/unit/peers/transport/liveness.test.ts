@@ -40,6 +40,22 @@ test.each([
 });
 
 test.each([
+  { reports: "progress reports", other: "is congested", isCongested: true, isDue: true },
+  { reports: "no reports", other: "is clear", isCongested: false, isDue: false },
+])("heartbeats alone cause $reports if another connection $other", ({ isCongested, isDue }) => {
+  const { clock } = new Loopback();
+  const congestion = new Congestion(clock);
+  const liveness = new Liveness(clock, congestion, 5000);
+  const startMs = clock.monotonicMs();
+  if (isCongested) congestion.seen();
+  liveness.received(40, startMs + 500);
+  expect(liveness.isReportDue(startMs + 500, true)).toBe(false);
+  expect(liveness.isReportDue(startMs + 1000, false)).toBe(false);
+  expect(liveness.isReportDue(startMs + 1000, true)).toBe(isDue);
+  expect(liveness.pong(startMs + 1000)).toEqual(clear);
+});
+
+test.each([
   { link: "a slow link", arrivalsMs: [100, 200, 300, 400], bytesPerMs: 160 },
   { link: "a LAN with a stalled process", arrivalsMs: [1, 2, 900, 901], bytesPerMs: 16_000 },
   { link: "too few pieces", arrivalsMs: [300, 600], bytesPerMs: null },
