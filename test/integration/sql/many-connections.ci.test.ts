@@ -102,6 +102,17 @@ describe.each(firstInCi(["acme", null]))("in the database %s", (name) => {
     expect((await changes.next()).value).toMatchObject({ events: [{ op: "SCHEMA" }, { after: ada }] });
   });
 
+  test("a temporary view of all columns follows another client's changes of its table", async () => {
+    const { db, newStream } = await start(name);
+    const stream = newStream();
+    await db.exec("CREATE TABLE t(a, b); INSERT INTO t VALUES('a', 'b')");
+    expect(await stream("CREATE TEMP VIEW latest AS SELECT * FROM t", "SELECT * FROM latest")).toEqual(["a", "b"]);
+    await db.exec("ALTER TABLE t ADD COLUMN c DEFAULT 'c'");
+    expect(await stream("SELECT * FROM latest")).toEqual(["a", "b", "c"]);
+    await newStream()("DROP TABLE t", "CREATE TABLE t(d)", "INSERT INTO t VALUES('d')");
+    expect(await stream("SELECT * FROM latest")).toEqual(["d"]);
+  });
+
   test.each(["ANALYZE", "PRAGMA optimize = 0x10002", "SELECT * FROM pragma_optimize(0x10002)"])(
     "a stream with a temporary table stores the statistics of %s",
     async (sql) => {

@@ -114,7 +114,7 @@ export class Statements {
       `INSERT INTO staging VALUES(${id})`,
       `DELETE FROM ${table} WHERE id IN staging`,
       "SELECT * FROM staging",
-      this.#rng.pick(["DROP TABLE staging", "CREATE TEMP VIEW latest AS SELECT * FROM t1", "DROP VIEW latest"]),
+      this.#rng.pick(["DROP TABLE staging", "CREATE TEMP VIEW latest AS SELECT id FROM t1", "DROP VIEW latest"]),
       "SELECT * FROM latest",
       `INSERT INTO staging SELECT count(*) FROM ${this.#rng.pick(views)}`,
       "CREATE TEMP TRIGGER IF NOT EXISTS logged AFTER INSERT ON main.log BEGIN UPDATE log SET a = 1 WHERE id = new.id; END",
