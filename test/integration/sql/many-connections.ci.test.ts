@@ -102,13 +102,19 @@ describe.each(firstInCi(["acme", null]))("in the database %s", (name) => {
     expect((await changes.next()).value).toMatchObject({ events: [{ op: "SCHEMA" }, { after: ada }] });
   });
 
-  test("a temporary view of all columns follows another client's changes of its table", async () => {
+  test("a temporary view of all columns follows the changes of its table", async () => {
     const { db, newStream } = await start(name);
     const stream = newStream();
     await db.exec("CREATE TABLE t(a, b); INSERT INTO t VALUES('a', 'b')");
     expect(await stream("CREATE TEMP VIEW latest AS SELECT * FROM t", "SELECT * FROM latest")).toEqual(["a", "b"]);
     await db.exec("ALTER TABLE t ADD COLUMN c DEFAULT 'c'");
     expect(await stream("SELECT * FROM latest")).toEqual(["a", "b", "c"]);
+    await db.exec("ALTER TABLE t DROP COLUMN a; ALTER TABLE t RENAME COLUMN b TO renamed");
+    expect(await stream("SELECT renamed, * FROM latest")).toEqual(["b", "b", "c"]);
+    expect(await stream("BEGIN", "ALTER TABLE t DROP COLUMN c", "SELECT * FROM latest")).toEqual(["b"]);
+    expect(await stream("ROLLBACK", "SELECT * FROM latest")).toEqual(["b", "c"]);
+    await expect(stream("ALTER TABLE t RENAME COLUMN c TO renamed")).rejects.toThrow("duplicate column name");
+    expect(await stream("SELECT c FROM latest")).toEqual(["c"]);
     await newStream()("DROP TABLE t", "CREATE TABLE t(d)", "INSERT INTO t VALUES('d')");
     expect(await stream("SELECT * FROM latest")).toEqual(["d"]);
   });

@@ -12,8 +12,8 @@
  * - SQLite ends a `defer_foreign_keys` outside a transaction when it parses the schema, which our connections do at other times. It
  *   is reliable only right before a BEGIN, or after one.
  * - As in SQLite, the connection that drops `sqlite_stat1` keeps planning with those statistics, but here it also serves other clients.
- * - SQLite keeps a temporary view's columns after the same connection has dropped and recreated its table, until it parses the schema again.
- *   So temporary views name their columns.
+ * - As in SQLite, a temporary view of `*` keeps its columns after the same connection has recreated its table. That lasts until the schema
+ *   is parsed again, which our connections do at other times.
  * - ANALYZE raises `schema_version`.
  * - A transaction without the write lock can conflict, also with the sweeps of named databases.
  * - If such a transaction has changed no row, it commits nothing, so its skipped rows don't raise an AUTOINCREMENT counter.

@@ -4,7 +4,7 @@
  * A connection that hears nothing sends pings, and is given up if it stays silent. On a slow link, a ping may wait behind minutes of
  * data, so the receiver of that data sends pongs without being asked. These progress reports also say whether the link is congested, which means
  * that a single frame is taking long to arrive. All connections of a node may share the buffer of that link, so all of them tolerate a
- * longer silence while one is congested.
+ * longer silence while one is congested, and report on whatever they receive, even a pong.
  */
 import { slowestLinkBytesPerMs } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
@@ -130,12 +130,12 @@ export class Liveness {
     this.#silentElsewhereMs = 0;
   }
 
-  /** `isChecked` is false if the peer doesn't check this connection, and so needs to hear only of congestion. */
+  /** `isChecked` is false if the peer doesn't check this connection, and so needs to hear only of its slow frames. */
   isReportDue(nowMs: number, isChecked: boolean): boolean {
     const sincePongMs = nowMs - this.#pongedAtMs;
     if (this.#isFrameSlow(nowMs)) return sincePongMs >= slowFrameMs;
     if (!isChecked || sincePongMs < checkIntervalMs) return false;
-    // The peer can't see that this node's link is full of data for others, and would wait too long for the answer to a ping.
+    // The peer can't see that this node's link is full of data for others, and would give up before its ping is answered.
     return this.#bytesSincePong >= reportBytesMin || this.#nodeCongestion.isPresent;
   }
 

@@ -39,20 +39,21 @@ test.each([
   expect(verdicts.find(({ type }) => type === "dead")).toEqual({ type: "dead", silentMs: 1000 * row.seconds });
 });
 
-test.each([
-  { reports: "progress reports", other: "is congested", isCongested: true, isDue: true },
-  { reports: "no reports", other: "is clear", isCongested: false, isDue: false },
-])("heartbeats alone cause $reports if another connection $other", ({ isCongested, isDue }) => {
-  const { clock } = new Loopback();
+test("heartbeats alone cause progress reports only while another connection is congested", () => {
+  let nowMs = 0;
+  const clock = { ...new Loopback().clock, monotonicMs: () => nowMs };
   const congestion = new Congestion(clock);
   const liveness = new Liveness(clock, congestion, 5000);
-  const startMs = clock.monotonicMs();
-  if (isCongested) congestion.seen();
-  liveness.received(40, startMs + 500);
-  expect(liveness.isReportDue(startMs + 500, true)).toBe(false);
-  expect(liveness.isReportDue(startMs + 1000, false)).toBe(false);
-  expect(liveness.isReportDue(startMs + 1000, true)).toBe(isDue);
-  expect(liveness.pong(startMs + 1000)).toEqual(clear);
+  const reportedAtMs: number[] = [];
+  for (; nowMs < 10_000; nowMs += 100) {
+    if (nowMs === 3000) congestion.seen();
+    liveness.received(20, nowMs);
+    expect(liveness.isReportDue(nowMs, false)).toBe(false);
+    if (!liveness.isReportDue(nowMs, true)) continue;
+    expect(liveness.pong(nowMs)).toEqual(clear);
+    reportedAtMs.push(nowMs);
+  }
+  expect(reportedAtMs).toEqual([3000, 4000, 5000]);
 });
 
 test.each([
