@@ -68,10 +68,11 @@ const leanSettings = {
 const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
 
 /**
- * By default, the allocator sweeps the heap of each waiting thread every 100 ms, which causes a third of an idle node's wake-ups. With
- * rare sweeps, the memory of a large request can go back to the system 20 s later, so they are only for nodes with room to spare.
+ * By default, the allocator sweeps the heap of each waiting thread every 100 ms, which causes a third of an idle node's wake-ups. Freed
+ * buffers stay in memory until a sweep, so rarer sweeps are only for nodes with room to spare. With 10 s instead of 500 ms, a leader
+ * needs about 20 MiB more while it replicates a large load, and exceeds the figure in docs/reference/limits.md.
  */
-const rareSweeps = { MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000" };
+const rareSweeps = { MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "500" };
 const rareSweepsBytesMin = 1024 * 1024 * 1024;
 
 /** Like `process.execve`, but keeps inherited file descriptors such as a lock, which Bun would close. Throws without Linux's `/proc`. */
