@@ -77,7 +77,7 @@ export interface Answer {
 }
 
 /** Sends a request to a node. Does not follow redirects. */
-export async function ask({ url }: MemberProcess, path: string, init: RequestInit = {}): Promise<Answer> {
+export async function ask({ url }: { readonly url: string }, path: string, init: RequestInit = {}): Promise<Answer> {
   const response = await fetch(url + path, { redirect: "manual", ...init });
   const { status, headers } = response;
   const text = await response.text();
@@ -115,7 +115,7 @@ export async function numberOf(node: MemberProcess, sql: string, parameters = ""
 }
 
 /** Returns the value of a series of `/metrics`. */
-export async function metric(node: MemberProcess, name: string): Promise<number> {
+export async function metric(node: { readonly url: string }, name: string): Promise<number> {
   return Number(new RegExp(`^${name} (.+)$`, "m").exec((await ask(node, "/metrics")).text)?.[1]);
 }
 

@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statS
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventually, startCluster, threeNodes } from "../../support/cluster-fixture.ts";
+import { eventually, metric, startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { ServerProcess } from "../../support/server-process.ts";
@@ -113,21 +113,18 @@ variant("a stale copy of a data directory overwrites no backup until it is recov
 test("-auto-backup reports failures and the last success as metrics, and replaces a deleted backup", async () => {
   const { file, dir } = dirPlan();
   const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
-  const metric = async (name: string): Promise<number> => {
-    const text = await (await fetch(`${url}/metrics`)).text();
-    return Number(new RegExp(`^quolite_auto_backup_${name} (.*)$`, "m").exec(text)?.[1]);
-  };
+  const backupMetric = (name: string): Promise<number> => metric({ url }, `quolite_auto_backup_${name}`);
   await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
   await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
-  expect([await metric("failures_total"), await metric("interval_seconds")]).toEqual([0, 0.2]);
+  expect([await backupMetric("failures_total"), await backupMetric("interval_seconds")]).toEqual([0, 0.2]);
   rmSync(join(dir, "db.gz"));
   await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(2));
   rmSync(dir, { recursive: true });
   writeFileSync(dir, "");
-  await eventually(async () => expect(await metric("success_age_seconds")).toBeGreaterThan(1));
-  expect(await metric("failures_total")).toBeGreaterThan(0);
+  await eventually(async () => expect(await backupMetric("success_age_seconds")).toBeGreaterThan(1));
+  expect(await backupMetric("failures_total")).toBeGreaterThan(0);
   rmSync(dir);
-  await eventually(async () => expect(await metric("success_age_seconds")).toBeLessThan(1));
+  await eventually(async () => expect(await backupMetric("success_age_seconds")).toBeLessThan(1));
   expect(namesIn(dir)).toContain("db.gz");
 });
 

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { metric } from "../../support/cluster-fixture.ts";
 import { execute, queryNumber } from "../../support/http-calls.ts";
 import { startNode } from "../../support/node-fixture.ts";
 import { runtimesFor } from "../../support/tier.ts";
@@ -15,8 +16,7 @@ test.each(runtimesFor("bun"))(
       for (let id = 1; id <= 100; id++) await execute(url, [`UPDATE t SET n = n + 1 WHERE rowid = ${id}`]);
       for (let id = 1; id <= 100; id++) await queryNumber(url, `SELECT n FROM t WHERE rowid = ${id}`);
     };
-    const inlineReads = async (): Promise<number> =>
-      Number(/^quolite_reads_total\{thread="main"\} (\d+)/m.exec(await (await fetch(`${url}/metrics`)).text())?.[1]);
+    const inlineReads = (): Promise<number> => metric(server, 'quolite_reads_total{thread="main"}');
     await execute(url, [`CREATE TABLE t AS ${numbers} SELECT 0 AS n, randomblob(900) AS bytes FROM n`]);
     await useMainThread();
     expect(await sum()).toBe(100);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { metric } from "../../support/cluster-fixture.ts";
 import { fallenSilent, post, postOf, startNode } from "../../support/node-fixture.ts";
 import { stuckQueries } from "../../support/stuck-statements.ts";
 import { runtimesFor } from "../../support/tier.ts";
@@ -112,7 +113,7 @@ test("a stalled write shows in the log, /metrics and /readyz until its client di
   const leaving = new AbortController();
   const stuck = fetch(`${url}/db/execute`, postOf([`INSERT INTO t ${stuckQueries.instr}`], leaving.signal));
   await expect.poll(() => textOf("/readyz")).toMatch(/^503 .*writer stalled: no write has finished for \d+s$/s);
-  expect(Number(/^quolite_writer_busy_seconds (.*)$/m.exec(await textOf("/metrics"))?.[1])).toBeGreaterThan(6);
+  expect(await metric(server, "quolite_writer_busy_seconds")).toBeGreaterThan(6);
   await expect.poll(() => server.output).toContain("the writer has made no progress for 6s");
   await expect
     .poll(() => server.output)
@@ -122,7 +123,7 @@ test("a stalled write shows in the log, /metrics and /readyz until its client di
   await expect(stuck).rejects.toThrow();
   expect(await post(url, "/db/request", ["INSERT INTO t VALUES(1)", "SELECT a FROM t"])).toContain(`"values":[[1]]`);
   expect(await textOf("/readyz")).toMatch(/^200 /);
-  expect(await textOf("/metrics")).toContain("\nquolite_writer_busy_seconds 0\n");
+  expect(await metric(server, "quolite_writer_busy_seconds")).toBe(0);
   expect(server.output).toContain("the writer is working again after");
 });
 
