@@ -7,7 +7,7 @@
  */
 import { execFile } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -270,8 +270,74 @@ async function createTokens(node: MemberProcess): Promise<Record<string, string>
   await admin("/snapshot", []);
   const sensor = await create("sensor", { perms: ["execute"], db: "acme", tables: { readings: ["insert"] } });
   const tenant = await create("tenant", { perms: ["query", "execute"], db: "acme" });
+  const office = await create("office", { perms: ["query"], db: "(default)", tables: { "*": ["read"] } });
   await admin("/tokens/withdrawn", {}, "DELETE");
-  return { reader, tenant, withdrawn, analyst, sensor };
+  return { reader, tenant, withdrawn, analyst, sensor, office };
+}
+
+async function awaitOutput({ server }: MemberProcess, text: string): Promise<void> {
+  while (!server.output.includes(text)) {
+    if (server.isOver) throw new Error(`expected a node to log "${text}", but it ended with:\n${server.output}`);
+    await setTimeout(100);
+  }
+}
+
+/** Brings a stopped hub back from an older image of its disk, which lacks a write that the guest has. */
+async function loseWrite(hub: MemberProcess, guest: MemberProcess, hubFlags: readonly string[]): Promise<void> {
+  const image = `${hub.dir}-image`;
+  cpSync(hub.dir, image, { recursive: true });
+  await hub.start(hubFlags);
+  await guest.server.ready("/readyz", 60_000);
+  await post(guest, "/db/execute", ["INSERT INTO sales VALUES('lost by the hub')"]);
+  await awaitCommitMarks(hub, [guest], adminHeaders);
+  await hub.stop();
+  hub.wipe();
+  cpSync(image, hub.dir, { recursive: true });
+  await hub.start(hubFlags);
+  await awaitOutput(guest, "replaced.sqlite");
+}
+
+/**
+ * Leaves a killed hub and two killed guests. One has replaced its copy once, and has later writes only in its log. The other has set its
+ * damaged copy aside while the hub was down. Returns their token, and a write with an idempotency key of that token.
+ */
+async function serveGuests(
+  hub: MemberProcess,
+  guest: MemberProcess,
+  damaged: MemberProcess,
+  hubFlags: readonly string[],
+): Promise<object> {
+  await hub.start(hubFlags);
+  const terms = { perms: ["replicate", "query", "execute"], tables: { "*": ["read"], sales: ["read", "insert"] } };
+  const { secret } = JSON.parse(await post(hub, "/tokens/till", terms, "POST", adminHeaders));
+  await post(hub, "/databases/acme", {}, "POST", adminHeaders);
+  for (const query of ["", "?db=acme"])
+    await post(hub, `/db/execute${query}`, ["CREATE TABLE sales AS SELECT 'tea' AS item"], "POST", adminHeaders);
+  const tokenFile = `${hub.dir}.token`;
+  writeFileSync(tokenFile, secret);
+  const guestFlags = ["-hub", hub.url, "-hub-token", tokenFile];
+  await guest.start(guestFlags);
+  await hub.stop();
+  await loseWrite(hub, guest, hubFlags);
+  await guest.stop();
+  await guest.start(guestFlags);
+  await damaged.start(guestFlags);
+
+  const write = {
+    path: "/db/execute",
+    headers: { "idempotency-key": "sale-1" },
+    body: ["INSERT INTO sales VALUES('milk') RETURNING random()"],
+  };
+  const answer = await post(guest, write.path, write.body, "POST", write.headers);
+  await awaitCommitMarks(hub, [guest, damaged], adminHeaders);
+  for (const node of [guest, damaged, hub]) await node.kill();
+
+  const hardState = join(damaged.dir, "hard-state");
+  writeFileSync(hardState, readFileSync(hardState).fill(0xff));
+  await damaged.launch(guestFlags);
+  await awaitOutput(damaged, "serves nothing until it has copied the database again");
+  await damaged.kill();
+  return { secret, write: { ...write, answer } };
 }
 
 /** Returns the whole database as one text, except for writes without an answer. */
@@ -352,13 +418,16 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     await device.kill();
     await secured.kill();
 
+    const hub = await create("hub");
+    const guest = await create("guest", clusterPorts[1]);
+    const guests = await serveGuests(hub, guest, await create("damaged-guest", clusterPorts[2]), keyFlags);
+
     const members = [await create("n1"), await create("n2", clusterPorts[1]), await create("n3", clusterPorts[2])];
     const [first, ...others] = members;
     if (first === undefined) throw new Error("a cluster has a first member");
     await first.start(rareCheckpoints);
     for (const node of others) await node.start([...rareCheckpoints, "-join", first.raftAddress]);
-    while (!members.every(({ server }) => server.output.includes("the log keeps differences of pages")))
-      await setTimeout(100);
+    for (const node of members) await awaitOutput(node, "the log keeps differences of pages");
     held.cluster = await fill(first);
     content.cluster = await contentOf(first);
     await awaitCommitMarks(first, members);
@@ -378,7 +447,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     const features = { hasPlaces: true, hasCommitMarks: true, hasMigrationRecord: true, hasDevice: true };
     writeFileSync(
       join(target, "content.json"),
-      `${JSON.stringify({ contentSql, content, databases, held, tokens, provisionalWrites, ...features, migrations }, null, 2)}\n`,
+      `${JSON.stringify({ contentSql, content, databases, held, tokens, provisionalWrites, guests, ...features, migrations }, null, 2)}\n`,
     );
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));

@@ -1,6 +1,6 @@
 /** Data directories that earlier releases wrote open in this one with all their data. `scripts/check/save-data-dirs.ts` made them. */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
@@ -17,8 +17,9 @@ import { savedDirs, unpack } from "./saved-directories.ts";
 
 const texts = z.record(z.string(), z.string());
 const Databases = z.object({ list: z.array(z.looseObject({})), ordersSql: z.string(), orders: texts });
+const HeldWrite = z.object({ path: z.string(), headers: texts, body: z.unknown(), answer: z.string() });
 const Held = z.object({
-  writes: z.array(z.object({ path: z.string(), headers: texts, body: z.unknown(), answer: z.string() })).nonempty(),
+  writes: z.array(HeldWrite).nonempty(),
   leases: z.array(z.object({ id: z.number(), name: z.string(), query: z.string() })).nonempty(),
 });
 const Content = z.object({
@@ -33,9 +34,11 @@ const Content = z.object({
       withdrawn: z.string(),
       analyst: z.string().optional(),
       sensor: z.string().optional(),
+      office: z.string().optional(),
     })
     .optional(),
   provisionalWrites: z.object({ loaded: z.unknown(), untouched: z.unknown() }).optional(),
+  guests: z.object({ secret: z.string(), write: HeldWrite }).optional(),
   migrations: texts.optional(),
   hasPlaces: z.boolean().optional(),
   hasCommitMarks: z.boolean().optional(),
@@ -119,7 +122,7 @@ async function expectMigrated({ url }: MemberProcess, steps: readonly string[]):
   }
 }
 
-type HeldWrite = z.infer<typeof Held>["writes"][number];
+type HeldWrite = z.infer<typeof HeldWrite>;
 
 async function repeat(node: MemberProcess, { path, headers, body }: HeldWrite): Promise<string> {
   return (await ask(node, path, { method: "POST", headers: { ...json, ...headers }, body: JSON.stringify(body) })).text;
@@ -172,6 +175,30 @@ async function member(id: string, runtime: RuntimeName, tempDir: string, http?: 
   return node;
 }
 
+/** Unpacks the saved hub and one of its guests, and launches only the guest. */
+async function launchGuest(
+  release: string,
+  id: string,
+  secret: string,
+): Promise<{ hub: MemberProcess; guest: MemberProcess }> {
+  const tempDir = workspace();
+  for (const name of ["hub", id]) unpack(release, name, tempDir);
+  const hub = await member("hub", anyRuntime, tempDir, 19_411);
+  const guest = await member(id, anyRuntime, tempDir);
+  const tokenFile = join(tempDir, "till.token");
+  writeFileSync(tokenFile, secret);
+  await guest.launch(["-hub", hub.url, "-hub-token", tokenFile]);
+  return { hub, guest };
+}
+
+/** Expects that a guest's own copy is intact, and has the saved sales. */
+async function expectSales(guest: MemberProcess): Promise<void> {
+  for (const [database, rows] of Object.entries({ "": `[["tea"],["milk"]]`, "&db=acme": `[["tea"]]` })) {
+    expect((await query(guest, "SELECT item FROM sales", `?level=none${database}`)).text).toContain(rows);
+    expect((await query(guest, "PRAGMA integrity_check", `?level=none${database}`)).text).toContain(`[["ok"]]`);
+  }
+}
+
 describe.each(readdirSync(savedDirs))("data directories written by release %s", (release) => {
   // CI opens a killed node of every release, which has both a checkpoint and a log.
   const isLast = release === releaseCommits[lastVersion];
@@ -191,7 +218,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     },
   );
 
-  const { tokens, provisionalWrites, hasCommitMarks, hasDevice } = contentOf(release);
+  const { tokens, provisionalWrites, guests, hasCommitMarks, hasDevice } = contentOf(release);
   if (tokens !== undefined) {
     test("access tokens in a data directory from an earlier release keep their permissions", async () => {
       const tempDir = workspace();
@@ -209,7 +236,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
       expect((await send(tokens.reader, "/db/query?db=acme", select)).text).toContain('[["tea"],["milk"]]');
       expect((await send(tokens.reader, "/db/execute?db=acme", insert)).status).toBe(401);
       expect((await send(tokens.withdrawn, "/db/query?db=acme", select)).status).toBe(401);
-      const { analyst, sensor } = tokens;
+      const { analyst, sensor, office } = tokens;
       if (analyst === undefined || sensor === undefined) return;
       expect((await send(sensor, "/db/execute", "INSERT INTO readings VALUES(21)")).text).toContain(
         '"rows_affected":1',
@@ -217,6 +244,9 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
       expect((await send(analyst, "/db/query?db=acme", "SELECT * FROM readings")).text).toContain("[[21]]");
       expect((await send(sensor, "/db/execute", insert)).text).toContain("may not");
       expect((await send(analyst, "/db/query?db=acme", select)).text).toContain("may not");
+      if (office === undefined) return;
+      expect((await send(office, "/db/query", "SELECT 7")).text).toContain("[[7]]");
+      expect((await send(office, "/db/query?db=acme", select)).status).toBe(401);
     });
   }
 
@@ -247,6 +277,30 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
         const { results } = await asAdmin(device, "/db/query?db=acme&level=none", ["SELECT item FROM orders"]);
         expect(results).toMatchObject([{ values: [["tea"], ["milk"]] }]);
       });
+    });
+  }
+
+  if (guests !== undefined) {
+    test("a killed guest from an earlier release serves its copy without its hub, and then follows the hub", async () => {
+      const { hub, guest } = await launchGuest(release, "guest", guests.secret);
+      await eventually(() => expectSales(guest));
+      await hub.start(clusterKeyFlags());
+      await guest.server.ready("/readyz", 60_000);
+      expect(await repeat(guest, guests.write)).toBe(guests.write.answer);
+      await write(guest, "INSERT INTO sales VALUES('coffee')");
+      expect(await numberOf(guest, "SELECT count(*) FROM sales", "?level=none")).toBe(3);
+      expect((await execute(guest, ["DELETE FROM sales"])).text).toContain("may not");
+      expect(readFileSync(join(guest.dir, "replaced.sqlite")).includes("lost by the hub")).toBe(true);
+    });
+
+    testOfLast("a guest from an earlier release that has set its damaged copy aside gets a new one", async () => {
+      const { hub, guest } = await launchGuest(release, "damaged-guest", guests.secret);
+      await eventually(async () => expect((await ask(guest, "/status")).text).toContain("copy_problem"));
+      expect(guest.server.output).toContain("this node's copy was damaged");
+      expect((await query(guest, "SELECT count(*) FROM sqlite_schema", "?level=none")).text).toContain(`"error"`);
+      await hub.start(clusterKeyFlags());
+      await eventually(() => expectSales(guest));
+      await eventually(() => expect(readdirSync(join(guest.dir, "raft"))).not.toContain("set-aside"));
     });
   }
 

@@ -6,8 +6,9 @@ export const releaseCommits = {
   "0.4.0": "8b73869d",
   "0.5.0": "9c5b919e",
   "0.6.0": "ddec83c4",
+  "0.7.0": "31b5cff8",
 } as const;
 export type Version = keyof typeof releaseCommits;
 
 export const versions = Object.keys(releaseCommits) as readonly Version[];
-export const lastVersion: Version = "0.6.0";
+export const lastVersion: Version = "0.7.0";

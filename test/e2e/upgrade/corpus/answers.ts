@@ -37,6 +37,7 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/(?<=quolite-login-)\d+/g, "PORT"],
   [/(?<=quolite-login-PORT=)[^;]+/g, "TOKEN"],
   [/(?<="id":"n1-)\w+-\w+/g, "ACTIVITY"],
+  [/(?<=guest-)[0-9a-f]{16}/g, "ID"],
   [/qlt_[0-9a-f]+/g, "SECRET"],
   [/(?<="id":)\d{16}(?=,"ttl_ms")|(?<=no such lease: )\d{16}/g, "LEASE"],
   [/\b\d{16}( for this idempotency key, found )\d{16}/g, "TIME$1TIME"],

@@ -40,6 +40,7 @@ const wrongFlags = [
   ["one", "two"],
   ["-memory-max", "512XB"],
   ["-raft-outbound-only"],
+  ["-hub", "https://localhost"],
 ];
 
 /** Flags whose effects `flagEffects` shows, in each form that Go's syntax allows. */
@@ -104,9 +105,21 @@ export async function flagAnswers(stage: Stage): Promise<readonly Answer[]> {
   return [
     ...answers,
     outputAnswer("quolite check n1", { ...check, stdout: check.stdout.replace(/(?<=log: .*)\d+/g, "NUMBER") }),
+    ...(await salvageAnswers(stage)),
     ...(await replicaAnswers(stage)),
     ...(await migrateAnswers(stage)),
   ];
+}
+
+/** Returns the answers of salvaging the stopped node `n1`, and of doing so again to the same file. */
+async function salvageAnswers(stage: Stage): Promise<readonly Answer[]> {
+  const answers: Answer[] = [];
+  for (const name of ["quolite check -salvage", "quolite check -salvage to an existing file"]) {
+    const output = await run(stage, [...stage.subject.program, "check", "-salvage", "salvaged.sqlite", "n1"]);
+    const stdout = output.stdout.replace(/entry \d+, last written at \S+/, "entry NUMBER, last written at TIME");
+    answers.push(outputAnswer(name, { ...output, stdout }));
+  }
+  return answers;
 }
 
 /** Returns the answers of a node with a replica and a size with a unit, and the verification of that replica. */
@@ -266,6 +279,9 @@ const lastScripts: readonly Script[] = [
       "SELECT count(*) FROM prices;",
     ],
   },
+  { name: ".guests", input: [".guests"] },
+  { name: "-db", args: ["-db", "acme", ".tables"] },
+  { name: "-c with SQL", args: ["-c", "SELECT 1"] },
 ];
 
 /** Runs the scripts one after the other against one node. */
@@ -299,5 +315,9 @@ export async function shellAnswers(stage: Stage): Promise<readonly Answer[]> {
   );
   await runHttpCases(port, [post("/databases/acme")]);
   for (const script of [...namedScripts, ...lastScripts]) await runScript(script);
+  for (const [flag, address] of Object.entries({ "-url": `http://127.0.0.1:${port}`, "-H": `127.0.0.1:${port}` })) {
+    const output = await run(stage, [...stage.subject.program, "sql", flag, address, "SELECT 1"]);
+    answers.push(outputAnswer(`${flag} with a port`, output));
+  }
   return answers;
 }

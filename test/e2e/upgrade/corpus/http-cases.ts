@@ -318,6 +318,18 @@ const workload: readonly HttpCase[] = [
   read("SELECT count(*) FROM for_the_checkpoint"),
 ];
 
+/** Strings with several statements, of which the first is a query or a `BEGIN`. */
+const strings: readonly HttpCase[] = [
+  post("/db/execute", ["CREATE TABLE several(n)"]),
+  ...["/db/request", "/db/query"].map((path) =>
+    post(path, ["SELECT 1; INSERT INTO several VALUES(1); SELECT count(*) FROM several"]),
+  ),
+  post("/db/request", ["BEGIN; INSERT INTO several VALUES(2); COMMIT"]),
+  post("/db/request", ["INSERT INTO several VALUES(3) RETURNING n; -- a comment"]),
+  post("/db/query", ["SELECT 1; PRAGMA user_version=1"]),
+  read("SELECT n FROM several"),
+];
+
 /** rqlite's API and its additions, on a node with default flags. */
 export const apiCases: readonly HttpCase[] = [
   ...writes,
@@ -329,6 +341,7 @@ export const apiCases: readonly HttpCase[] = [
   ...operations,
   ...settings,
   ...workload,
+  ...strings,
 ];
 
 /** Requests to the follower `n2` of the leader `n1`. */

@@ -47,6 +47,14 @@ const tableRules: readonly HttpCase[] = [
   get("/tokens"),
 ];
 
+const defaultDatabaseToken: readonly HttpCase[] = [
+  post("/tokens/office", { perms: ["query"], db: "(default)", tables: { "*": ["read"] } }, secret),
+  ...[count(), read("SELECT 1", "&db=other")].map(withToken),
+  post("/tokens/odd", { perms: ["query"], db: "(default)" }),
+  post("/tokens/odd", { perms: ["replicate"], db: "other" }),
+  get("/tokens?after=analyst&limit=1"),
+];
+
 const envelope = (seq: number): HttpCase =>
   post("/db/execute", { once: ["a-client", seq], request: ["INSERT INTO t(n) VALUES(10)"] });
 
@@ -85,7 +93,7 @@ const overlapping = (sql: string): readonly HttpCase[] => [
   count(),
 ];
 
-const asAdmin = (sent: HttpCase): HttpCase => ({
+export const asAdmin = (sent: HttpCase): HttpCase => ({
   ...sent,
   headers: { authorization: `Bearer ${adminToken}`, ...sent.headers },
 });
@@ -109,5 +117,6 @@ export const keyCases: readonly HttpCase[] = [
     get("/tokens"),
     get("/status?key=cluster_key", { form: "members" }),
     ...tableRules,
+    ...defaultDatabaseToken,
   ].map(asAdmin),
 ];

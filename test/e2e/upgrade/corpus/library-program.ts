@@ -1,6 +1,6 @@
 /**
  * A program that uses the package `quolite` from its own `node_modules`, and prints the answers as JSON. It is copied there, so it
- * imports only types from this repository. Its argument is the URL of a node.
+ * imports only types from this repository. Its arguments are the URL of a node, that of a hub, and the file of a guest's token.
  */
 import type { Answer } from "./answers.ts";
 
@@ -42,6 +42,11 @@ async function all<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
 async function first<T>(items: AsyncIterable<T>): Promise<T | undefined> {
   for await (const item of items) return item;
   return undefined;
+}
+
+async function copyStatusOf(db: Database): Promise<object> {
+  const status = await db.copyStatus();
+  return { ...status, ageMs: typeof status.ageMs };
 }
 
 const steps = ["CREATE TABLE tags(name TEXT)", "INSERT INTO tags VALUES('new')"];
@@ -144,10 +149,7 @@ async function use(place: string, db: Database): Promise<void> {
     outOfOrder: () => db.database("blog").migrate(mergedSteps, { outOfOrder: true }),
     allowAhead: () => db.database("blog").migrate(branchSteps, { allowAhead: true }),
     repair: () => db.database("blog").migrate(branchSteps, { repair: 2 }),
-    copyStatus: async () => {
-      const status = await db.copyStatus();
-      return { ...status, ageMs: typeof status.ageMs };
-    },
+    copyStatus: () => copyStatusOf(db),
     close: () => db.close(),
     "a call after close": () => db.query("SELECT 1"),
   };
@@ -175,4 +177,11 @@ await note("level and freshness", async () => {
   const db = await (await load("/client")).open({ url: process.argv[2], level: "none", freshness: "1h" });
   return db.query("SELECT * FROM tags").finally(() => db.close());
 });
+const guest = await library.open({ dir: "guest", hub: process.argv[3], hubToken: process.argv[4], level: "none" });
+await note("guest: a write", () => guest.execute("INSERT INTO sales VALUES('tea')"));
+await note("guest: a refused write", () => guest.execute("DELETE FROM prices"));
+await note("guest: query", () => guest.query("SELECT * FROM sales JOIN prices USING(item)"));
+await note("guest: copyStatus", () => copyStatusOf(guest));
+await note("guest: databases.create", () => guest.databases.create("acme"));
+await guest.close();
 console.log(JSON.stringify(answers));

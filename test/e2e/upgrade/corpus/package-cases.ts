@@ -3,6 +3,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Answer } from "./answers.ts";
 import { run } from "./command-cases.ts";
+import { startHub } from "./guest-cases.ts";
 import type { Stage } from "./stage.ts";
 
 /** Returns each export and each member of an interface in a file of declarations as one line, without comments. */
@@ -35,7 +36,9 @@ export async function packageAnswers(stage: Stage): Promise<readonly Answer[]> {
   stage.file("package.json", JSON.stringify({ type: "module", dependencies: { quolite: "*" } }));
   const program = stage.file("program.ts", readFileSync(join(import.meta.dirname, "library-program.ts")));
   const { port } = await stage.node("n1");
-  const { code, stdout, stderr } = await run(stage, [...runtime, program, `http://127.0.0.1:${port}`]);
+  const hub = await startHub(stage);
+  const args = [`http://127.0.0.1:${port}`, hub.url, hub.tokenFile];
+  const { code, stdout, stderr } = await run(stage, [...runtime, program, ...args]);
   if (code !== 0) throw new Error(`the program that uses the package ended with ${code}:\n${stderr}`);
   return [{ name: "package.json", lines: listed, mayGrow: true }, ...declarations, ...JSON.parse(stdout)];
 }

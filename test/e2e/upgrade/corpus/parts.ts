@@ -2,6 +2,7 @@
 import { clusterKey } from "../../../support/cluster-key.ts";
 import { type Answer, finished, type Subject } from "./answers.ts";
 import { flagAnswers, shellAnswers } from "./command-cases.ts";
+import { guestAnswers } from "./guest-cases.ts";
 import { apiCases, followerCases } from "./http-cases.ts";
 import { answerOf, type HttpCase, runHttpCases } from "./http-runner.ts";
 import { keyCases } from "./key-cases.ts";
@@ -42,6 +43,7 @@ const parts: Readonly<Record<string, (stage: Stage) => Promise<readonly Answer[]
     for (const [name, bytes] of Object.entries(rawCases())) answers.push(await runRawCase(port, name, bytes));
     return answers;
   },
+  guests: guestAnswers,
   flags: flagAnswers,
   shell: shellAnswers,
   package: packageAnswers,
