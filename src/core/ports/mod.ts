@@ -14,6 +14,7 @@ export {
   withTimeLimit,
 } from "./clock.ts";
 export type { Compression, Gunzip } from "./compression.ts";
+export { lockDataDir, lockStoppedDir } from "./dir-lock.ts";
 export type { Dns, DnsService } from "./dns.ts";
 export { fileStream } from "./file-stream.ts";
 export {
@@ -96,7 +97,6 @@ export {
   type Process,
   type Program,
   programNamed,
-  tryNodeLock,
 } from "./process.ts";
 export { sampleCpu } from "./profiler.ts";
 export type { RuntimePorts } from "./runtime-ports.ts";

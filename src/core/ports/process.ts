@@ -1,5 +1,4 @@
 import type { Outcome } from "../base/mod.ts";
-import type { Files } from "./files.ts";
 import type { ThreadUsage } from "./workers.ts";
 
 /** One network interface of the machine, for `/status`. */
@@ -18,18 +17,8 @@ export interface NetworkInterface {
 const programs = ["quolite", "rqlited", "rqlite", "rqbench"] as const;
 export type Program = (typeof programs)[number];
 
-/** The error that `lockDir` returns if another node holds the lock. */
+/** The error that `lockFile` returns if another node holds the lock. */
 export const dirInUse = "already in use";
-
-/**
- * Takes a lock that a node has created. Returns a function that releases it, or null if the node is running. A lock that is missing or can't
- * be taken, as on a read-only disk, counts as free, because no node can hold it either.
- */
-export function tryNodeLock(files: Files, system: Process, dir: string): (() => void) | null {
-  const lock = files.exists(`${dir}/held`) ? system.lockDir(dir) : null;
-  if (lock?.ok) return lock.value;
-  return lock?.error === dirInUse ? null : () => undefined;
-}
 
 /** This process, its machine and its runtime. */
 export interface Process {
@@ -63,13 +52,15 @@ export interface Process {
   /** Makes a path absolute. The result has forward slashes on Windows too: `C:/data`, `//server/share/data`. */
   resolvePath(path: string): string;
   /**
-   * Locks an existing directory against other nodes, in this process and in others. Returns a function that unlocks it. The lock is also
-   * released when the process exits.
+   * Locks a file in an existing directory against other nodes, in this process and in others, and creates it if necessary. Returns a
+   * function that unlocks it. All locks are also released when the process exits.
    */
-  lockDir(dir: string): Outcome<() => void>;
+  lockFile(path: string): Outcome<() => void>;
+  /** Locks a directory itself, whatever its path and contents, with the reach and the result of `lockName`. */
+  lockInode(dir: string): Promise<(() => void) | null>;
   /**
    * Locks a name against all processes in this network namespace. Resolves to a function that unlocks it, or to null if it is taken. Only
-   * Linux has such locks; elsewhere every name is free.
+   * Linux has such locks; elsewhere, and in a sandbox that forbids them, every name is free.
    */
   lockName(name: string): Promise<(() => void) | null>;
   /**

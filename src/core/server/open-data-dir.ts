@@ -1,7 +1,7 @@
 import { dataPaths, done, failed, fileNameError, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
 import { clearDamage, foreignDirError, type Identity, openIdentity } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
-import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
+import { FileError, type Logger, lockDataDir, type RuntimePorts } from "../ports/mod.ts";
 import { dirError, lockError } from "./error-hints.ts";
 
 /** Warn if the clock is this far behind the directory's last use. The margin allows for rounded file times. */
@@ -14,12 +14,12 @@ export interface DataDir {
 }
 
 /** Locks the data directory and reads the node's identity from it. The error begins with `failed to open store: `. */
-export function openDataDir(
+export async function openDataDir(
   ports: Pick<RuntimePorts, "files" | "entropy" | "process" | "clock">,
   config: Config,
   hasher: Hasher,
   log: Logger,
-): Outcome<DataDir> {
+): Promise<Outcome<DataDir>> {
   const { files, entropy, clock, process: system } = ports;
   const { dataDir } = config;
   let unlock = (): void => undefined;
@@ -30,9 +30,7 @@ export function openDataDir(
   try {
     const fault = fileNameError(dataDir, system.os) ?? foreignDirError(files, dataDir);
     if (fault !== null) return refuse(fault);
-    const lockDir = `${dataDir}/lock`;
-    files.makeDir(lockDir);
-    const lock = system.lockDir(lockDir);
+    const lock = await lockDataDir(files, system, dataDir);
     if (!lock.ok) return refuse(`${dataDir}: ${lockError(lock.error)}`);
     unlock = lock.value;
     const damage = clearDamage(files, config);

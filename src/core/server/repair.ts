@@ -26,7 +26,7 @@ export async function repairNode(
   if (!security.ok) return security;
   const credentials = await openCredentials(ports, config, log, undefined, keys.value);
   if (!credentials.ok) return credentials;
-  const dir = openDataDir(ports, config, hasher, log);
+  const dir = await openDataDir(ports, config, hasher, log);
   if (!dir.ok) return dir;
   if (files.list(dataDir).length === 0) return failed(`there is nothing to repair in ${dataDir}`);
   const { identity } = dir.value;

@@ -2,7 +2,7 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { programNamed } from "../../core/ports/mod.ts";
 import { createPorts, type Ports } from "../shared/ports.ts";
-import { sockets } from "./sockets.ts";
+import { bindSocket, sockets } from "./sockets.ts";
 import { threadsOf } from "./workers.ts";
 
 const isCheckout = import.meta.url.endsWith(".ts");
@@ -20,6 +20,7 @@ export const ports: Ports = createPorts({
     commandLine: Deno.args,
     // Deno panics if it starts a thread while no descriptor is free.
     mayLackFiles: true,
+    bindSocket,
     wasmFile: () =>
       isCheckout
         ? new URL(import.meta.resolve("@sqlite.org/sqlite-wasm/sqlite3.wasm"))

@@ -1,12 +1,12 @@
 import { Buffer } from "node:buffer";
 import fs from "node:fs";
 import process from "node:process";
-import type { DatabaseSync } from "node:sqlite";
-import { codeOf, done, failed, messageOf, type Outcome, withSlashes } from "../../core/base/mod.ts";
-import { dirInUse, goName, interfacesOf, openFilesMax, type Process, programNamed } from "../../core/ports/mod.ts";
+import { codeOf, withSlashes } from "../../core/base/mod.ts";
+import { goName, interfacesOf, openFilesMax, type Process, programNamed } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { sleep } from "./clock.ts";
 import { files } from "./files.ts";
+import { type BindSocket, createLocks } from "./locks.ts";
 import { certificateExpiriesMs } from "./pem.ts";
 import { processMemory } from "./thread-memory.ts";
 import { threadUsage } from "./threads.ts";
@@ -18,6 +18,8 @@ export interface ProcessQuirks extends Partial<Process> {
   readonly executable: string;
   /** Returns the location of SQLite's WASM. */
   wasmFile(): string | URL;
+  /** Replaces `node:net` for the sockets that lock names. */
+  readonly bindSocket?: BindSocket;
 }
 
 /** The longest wait for the reader of the log, since a node must keep running without one. */
@@ -25,7 +27,7 @@ const logWaitMsMax = 1000;
 
 const isWindows = process.platform === "win32";
 
-export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
+export function createProcess({ wasmFile, bindSocket, ...quirks }: ProcessQuirks): Process {
   // Compiled right away, since the first thread needs it. `loadWasm` reports a failure.
   const wasm = (async () => WebAssembly.compile(withSqliteChecks(fs.readFileSync(wasmFile()))))();
   wasm.catch(() => undefined);
@@ -43,14 +45,7 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     ...(process.platform === "linux" && { openFilesMax: () => openFilesMax(files) }),
     env: (name) => process.env[name],
     resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), goName(process.platform)),
-    lockDir: lockDirectory,
-    // An abstract socket needs no file, and disappears with its process.
-    lockName: (name) =>
-      new Promise((resolve) => {
-        const server = process.getBuiltinModule("node:net").createServer((socket) => socket.destroy());
-        server.on("error", (error) => resolve(codeOf(error) === "EADDRINUSE" ? null : () => undefined));
-        server.listen(`\0${name}`, () => resolve(() => void server.close()));
-      }),
+    ...createLocks(bindSocket),
     writeOut: (text) => writeAll(1, text, Number.POSITIVE_INFINITY),
     writeError: (text) => void writeAll(2, text, logWaitMsMax),
     hasErrorTerminal: () => process.getBuiltinModule("node:tty").isatty(2),
@@ -103,46 +98,4 @@ function writeAll(descriptor: number, text: string, waitMsMax: number): boolean 
     }
   }
   return true;
-}
-
-/** The garbage collector would close a database that nothing references, and release its lock. */
-const locks = new Set<DatabaseSync>();
-
-/**
- * Locks an existing directory, and returns a function that unlocks it. SQLite's file lock is the only one that all three runtimes
- * respect, and the operating system releases it however the process ends.
- *
- * On POSIX systems a process loses the lock as soon as it closes any descriptor of the file. The file therefore has a directory of
- * its own, and only SQLite opens it, which handles this among its own connections.
- */
-function lockDirectory(directory: string): Outcome<() => void> {
-  let database: DatabaseSync | null = null;
-  try {
-    const path = `${directory}/held`;
-    // SQLite would create the file for everybody to read.
-    if (!fs.existsSync(path)) fs.appendFileSync(path, "", { mode: 0o600 });
-    database = new (loadSqlite().DatabaseSync)(path);
-    // A journal in a file would need free space on the disk.
-    database.exec("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE");
-  } catch (error) {
-    database?.close();
-    const message = messageOf(error);
-    return failed(message === "database is locked" ? dirInUse : message);
-  }
-  const lock = database;
-  locks.add(lock);
-  return done(() => {
-    if (locks.delete(lock)) lock.close();
-  });
-}
-
-/** Loads `node:sqlite` without Node 22's warning that it is experimental. */
-function loadSqlite(): typeof import("node:sqlite") {
-  const { emitWarning } = process;
-  process.emitWarning = () => undefined;
-  try {
-    return process.getBuiltinModule("node:sqlite");
-  } finally {
-    process.emitWarning = emitWarning;
-  }
 }

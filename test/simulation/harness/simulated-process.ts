@@ -256,7 +256,8 @@ export class SimulatedProcess {
       env: () => undefined,
       resolvePath: (name) => name,
       lockName: async () => () => undefined,
-      lockDir: () => ({ ok: true, value: () => undefined }),
+      lockInode: async () => () => undefined,
+      lockFile: () => ({ ok: true, value: () => undefined }),
       writeOut: () => {
         if (this.#signals.length === 0) this.#sim.fail(new Error("it speaks before it can be told to stop"));
         return true;

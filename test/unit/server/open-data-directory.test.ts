@@ -11,9 +11,9 @@ test("a data directory of rqlite is rejected and left unchanged", async () => {
   const changes: string[] = [];
   files.makeDir = (path) => void changes.push(path);
   files.onChange = (what) => changes.push(what);
-  const system = { ...ports.process, lockDir: () => done(() => undefined) };
+  const system = { ...ports.process, lockFile: () => done(() => undefined) };
   const log = { log: () => undefined };
-  const opened = openDataDir({ ...ports, files, process: system }, configOf([]), await createHasher(), log);
+  const opened = await openDataDir({ ...ports, files, process: system }, configOf([]), await createHasher(), log);
   expect(opened).toEqual({ ok: false, error: expect.stringContaining("/data is a data directory of rqlite, ") });
   expect(changes).toEqual([]);
 });
@@ -22,9 +22,9 @@ test.each(["nul", "data.", "12:30"])("on Windows, no data directory named %j is 
   const files = new FaultyFiles();
   const created: string[] = [];
   files.makeDir = (path) => void created.push(path);
-  const system = { ...ports.process, os: "windows", lockDir: () => done(() => undefined) };
+  const system = { ...ports.process, os: "windows", lockFile: () => done(() => undefined) };
   const config = { ...configOf([]), dataDir: `C:/${name}` };
-  const opened = openDataDir({ ...ports, files, process: system }, config, await createHasher(), { log() {} });
+  const opened = await openDataDir({ ...ports, files, process: system }, config, await createHasher(), { log() {} });
   expect(opened).toEqual({ ok: false, error: expect.stringContaining(`Windows allows no file named ${name}`) });
   expect(created).toEqual([]);
 });

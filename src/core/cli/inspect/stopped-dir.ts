@@ -1,6 +1,6 @@
 import { readIdentity, type StoredIdentity } from "../../cluster/host/mod.ts";
 import { defaultDir, flagsText, type Options, type ParsedFlags, parseFlags } from "../../config/mod.ts";
-import { dirInUse, FileError, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
+import { dirInUse, FileError, lockStoppedDir, type RuntimePorts } from "../../ports/mod.ts";
 
 /** The data directory of a node that does not run, and will not start until `unlock`. */
 interface StoppedDir<Flags extends Options> {
@@ -41,7 +41,7 @@ export async function inspectStopped<Flags extends Options>(
     if (rest.length > 1) throw new RefusalError(`usage: ${usage}`);
     const path = system.resolvePath(rest[0] ?? defaultDir);
     requireDir(ports, path);
-    unlock = lock(ports, path);
+    unlock = await lock(ports, path);
     return await inspect({ path, values });
   } catch (error) {
     if (!(error instanceof FileError) && !(error instanceof RefusalError)) throw error;
@@ -74,8 +74,8 @@ export function identityIn({ files }: RuntimePorts, path: string): StoredIdentit
 }
 
 /** Locks a directory against nodes. */
-function lock({ files, process: system }: RuntimePorts, path: string): () => void {
-  const unlock = tryNodeLock(files, system, `${path}/lock`);
+async function lock({ files, process: system }: RuntimePorts, path: string): Promise<() => void> {
+  const unlock = await lockStoppedDir(files, system, path);
   if (unlock !== null) return unlock;
   throw new RefusalError(`${path}: ${dirInUse}. Stop the node first, or copy the data directory of a stopped one.`);
 }

@@ -18,8 +18,8 @@ import {
   type DatabaseOutput,
   databaseCompanions,
   type Files,
+  lockStoppedDir,
   type RuntimePorts,
-  tryNodeLock,
 } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
@@ -48,9 +48,9 @@ function takenBy(files: Files, path: string): string | null {
 }
 
 /** Returns an error if the file is a running node's database, or null. */
-function usedByNode({ files, process: system }: RuntimePorts, path: string): string | null {
+async function usedByNode({ files, process: system }: RuntimePorts, path: string): Promise<string | null> {
   if (!path.endsWith(`/${dataPaths.databaseFile}`)) return null;
-  const unlock = tryNodeLock(files, system, `${parentOf(path)}/lock`);
+  const unlock = await lockStoppedDir(files, system, parentOf(path));
   if (unlock === null) return `${path} belongs to a running node; restore to another file, and send that to /db/load`;
   unlock();
   return null;
@@ -104,7 +104,7 @@ async function carryOut(
   const fault =
     fileNameError(path, system.os) ??
     missingDir(ports.files, path) ??
-    (replaces ? usedByNode(ports, path) : takenBy(ports.files, path));
+    (replaces ? await usedByNode(ports, path) : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
   const draft = outputs.replaceDatabase(path);
   let whole: Parameters<typeof restoreInto>[1] = null;
