@@ -14,6 +14,8 @@ export interface Timers {
    * be handled together.
    */
   soon(run: () => void): void;
+  /** Replaces `soon` between the slices of long work, on a runtime that doesn't poll its sockets while `soon` keeps it busy. */
+  readonly afterPoll?: ((run: () => void) => void) | undefined;
 }
 
 /** Random bytes, also for secrets. */
@@ -38,6 +40,10 @@ export function delay(timers: Pick<Timers, "after">, delayMs: number, signal?: A
 /** Resolves after the events that have already arrived. See `Timers.soon`. */
 export const endOfTurn = (timers: Pick<Timers, "soon">): Promise<void> =>
   new Promise((resolve) => timers.soon(resolve));
+
+/** Lets timers and sockets have their turn between two slices of long work. */
+export const yieldToEvents = (timers: Pick<Timers, "soon" | "afterPoll">): Promise<void> =>
+  new Promise((resolve) => (timers.afterPoll === undefined ? timers.soon(resolve) : timers.afterPoll(resolve)));
 
 /** Runs an action with a signal that aborts after `limitMs`, with a `TimeoutError` as reason. */
 export async function withTimeLimit<T>(

@@ -12,6 +12,7 @@ export {
   type Timers,
   unlessAborted,
   withTimeLimit,
+  yieldToEvents,
 } from "./clock.ts";
 export type { Compression, Gunzip } from "./compression.ts";
 export { lockDataDir, lockStoppedDir } from "./dir-lock.ts";

@@ -32,6 +32,7 @@ export class OwnedPorts {
     const timers: Timers = {
       after: (delayMs, run) => this.#setTimer(delayMs, run),
       soon: (run) => runtime.timers.soon(run),
+      afterPoll: runtime.timers.afterPoll,
     };
     const workers: Workers = { start: (role, data, events) => this.#startThread(role, data, events) };
     this.#runtime = runtime;

@@ -19,6 +19,28 @@ export const clock: Clock = {
   monotonicMs: "bun" in process.versions ? performance.now.bind(performance) : hrtimeMs,
 };
 
+/** An idle period takes about 2 ms. */
+const busyMsMax = 20;
+let idleAtMs = 0;
+let idlePeriod: Promise<void> | null = null;
+
+/**
+ * As long as an immediate is pending, Deno polls its sockets only about once in 100 turns, so all long work together waits for a
+ * timer now and then. Contract: "sockets are served between the slices of long work".
+ */
+function afterDenoPoll(run: () => void): void {
+  if (clock.monotonicMs() - idleAtMs < busyMsMax) {
+    setImmediate(run);
+    return;
+  }
+  // The timer starts after the immediates of other long work, which would use up its delay.
+  idlePeriod ??= new Promise((over) => setImmediate(() => setTimeout(over, 1))).then(() => {
+    idleAtMs = clock.monotonicMs();
+    idlePeriod = null;
+  });
+  void idlePeriod.then(run);
+}
+
 export const timers: Timers = {
   after(delayMs, run, background) {
     const timer = setTimeout(run, Math.min(delayMs, delayMsMax));
@@ -27,6 +49,7 @@ export const timers: Timers = {
     return () => clearTimeout(timer);
   },
   soon: (run) => void setImmediate(run),
+  afterPoll: "deno" in process.versions ? afterDenoPoll : undefined,
 };
 
 const neverNotified = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));

@@ -1,7 +1,7 @@
 import process from "node:process";
 import type { Transform } from "node:stream";
 import { joinBytes } from "../../core/base/mod.ts";
-import { type Compression, endOfTurn } from "../../core/ports/mod.ts";
+import { type Compression, yieldToEvents } from "../../core/ports/mod.ts";
 import { timers } from "./clock.ts";
 
 /** Higher levels cost several times the CPU, and save little more on pages. */
@@ -35,7 +35,7 @@ async function feed(codec: Transform, input: Uint8Array): Promise<void> {
   let at = 0;
   for (; at + sliceBytes < input.length; at += sliceBytes) {
     await new Promise((written) => codec.write(input.subarray(at, at + sliceBytes), written));
-    await endOfTurn(timers);
+    await yieldToEvents(timers);
     if (codec.destroyed) return;
   }
   codec.end(input.subarray(at));

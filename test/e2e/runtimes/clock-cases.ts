@@ -1,5 +1,7 @@
 import { strict as assert } from "node:assert";
-import type { Clock, Timers } from "../../../src/core/ports/mod.ts";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { type Clock, type Timers, yieldToEvents } from "../../../src/core/ports/mod.ts";
 import type { Cases } from "./verdicts.ts";
 
 const later = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
@@ -45,6 +47,25 @@ export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly 
     await later(20);
     for (const cancel of cancels) cancel();
     assert.equal(fired, 0);
+  },
+  "sockets are served between the slices of long work": async () => {
+    const server = createServer((socket) => socket.on("error", () => undefined).pipe(socket)).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    let echoes = 0;
+    client.on("data", () => {
+      echoes++;
+      client.write("x");
+    });
+    client.write("x");
+    await once(client, "data");
+    for (let slice = 0; slice < 40; slice++) {
+      for (const endMs = clock.monotonicMs() + 8; clock.monotonicMs() < endMs; );
+      await yieldToEvents(timers);
+    }
+    client.destroy();
+    server.close();
+    assert.ok(echoes > 4, `${echoes} echoes`);
   },
   "the runtime's timers.soon() runs its callback once, after microtasks and before a later timer": async () => {
     const order: string[] = [];

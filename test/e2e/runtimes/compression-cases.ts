@@ -27,11 +27,25 @@ async function unpackedText(gunzip: Gunzip, file: Uint8Array, chunkBytes: number
 
 const abc = gzipSync("abc");
 
-export const compressionCases = ({ compression: { compress, decompress }, gunzip }: RuntimePorts): Cases => ({
+export const compressionCases = ({ compression: { compress, decompress }, gunzip, timers }: RuntimePorts): Cases => ({
   "gunzip reads concatenated members, wherever the chunks end": async () => {
     const file = joinBytes([abc, gzipSync(""), gzipSync("d".repeat(200_000))]);
     for (const chunkBytes of [1, abc.length, abc.length + 1, file.length])
       assert.equal(await unpackedText(gunzip, file, chunkBytes), `abc${"d".repeat(200_000)}`);
+  },
+  "gunzip lets the event loop turn after each mebibyte of output": async () => {
+    const file = gzipSync(new Uint8Array(16 * 1024 * 1024));
+    let turns = 0;
+    let isOver = false;
+    const count = (): void => {
+      turns++;
+      if (!isOver) timers.soon(count);
+    };
+    count();
+    const text = await unpackedText(gunzip, file, file.length);
+    isOver = true;
+    assert.equal(text.length, 16 * 1024 * 1024);
+    assert.ok(turns >= 15, `${turns} turns`);
   },
   "gunzip reports damage after the first member": async () => {
     const wrongChecksum = abc.map((byte, at) => (at === abc.length - 6 ? byte ^ 1 : byte));

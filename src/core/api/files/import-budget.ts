@@ -1,5 +1,5 @@
 import { Reservation } from "../../base/mod.ts";
-import { endOfTurn } from "../../ports/mod.ts";
+import { yieldToEvents } from "../../ports/mod.ts";
 import { InvalidFileError, type Work } from "../../tabular/reading/mod.ts";
 import { type ApiResponse, invalidBodyResponse, type RouteContext } from "../http/mod.ts";
 
@@ -50,7 +50,7 @@ export class ImportBudget {
   async pause(): Promise<void> {
     if (!this.isPauseDue) return;
     const { config, caller } = this.#context;
-    await endOfTurn(config.timers);
+    await yieldToEvents(config.timers);
     if (caller.isClosed()) throw new ImportAbort(invalidBodyResponse("aborted", config));
     this.#sliceEndMs = config.clock.monotonicMs() + sliceMs;
   }
