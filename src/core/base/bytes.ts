@@ -36,3 +36,11 @@ export function sameSecret(one: string, other: string): boolean {
   for (let at = 0; at < one.length; at++) difference |= one.charCodeAt(at) ^ (other.charCodeAt(at) || 0);
   return difference === 0;
 }
+
+/** Returns the value of a hexadecimal digit in ASCII, or -1. */
+export function hexDigit(code: number | undefined): number {
+  if (code === undefined) return -1;
+  if (code >= 0x30 && code <= 0x39) return code - 0x30;
+  const lower = code | 0x20;
+  return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
+}

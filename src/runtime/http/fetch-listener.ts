@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Readable, Writable } from "node:stream";
-import { isError } from "../../core/base/mod.ts";
+import { isError, joinBytes } from "../../core/base/mod.ts";
 import { gather } from "../../core/base/streams/mod.ts";
 import { answerRequest, type ConnectionInfo, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "../../core/server/guard/mod.ts";
@@ -81,12 +81,16 @@ export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" |
   };
 }
 
+/** Shorter chunks that wait together are joined, because a read of the stream costs as much as copying many kilobytes. */
+const joinedBytesMax = 1024;
+
 /**
  * Returns a body whose chunks the app may free, whereas the adapter's stream would copy each chunk and leave the original as garbage.
  * The stream fails once the response has been sent.
  */
 function bodyOf(incoming: Readable, outgoing: Writable): ReadableStream<Uint8Array> {
   let isOver = false;
+  const waiting: Uint8Array[] = [];
   const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     const end = (isWhole: boolean): void => {
       if (!isOver && isWhole) controller.close();
@@ -96,8 +100,13 @@ function bodyOf(incoming: Readable, outgoing: Writable): ReadableStream<Uint8Arr
     incoming.pause();
     incoming.on("data", ({ buffer, byteOffset, length }) => {
       if (isOver) return;
+      const chunk = new Uint8Array(buffer, byteOffset, length);
+      waiting.push(chunk);
+      if (length < joinedBytesMax && incoming.readableLength > 0) return;
       incoming.pause();
-      controller.enqueue(new Uint8Array(buffer, byteOffset, length));
+      const joined = waiting.length === 1 ? chunk : joinBytes(waiting);
+      waiting.length = 0;
+      controller.enqueue(joined);
     });
     incoming.on("end", () => end(true));
     incoming.on("close", () => end(false));

@@ -9,6 +9,7 @@ import { type SocketQuirks, setPaused, type TcpSocket, timers } from "../shared/
 import { SocketInfo } from "./fetch-listener.ts";
 import { ParserFeed } from "./parser-feed.ts";
 import { type BodyReader, encodeResponse, type PlainHead, readPlainHead, sendChunks } from "./plain-messages.ts";
+import type { TimeSlices } from "./time-slices.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -18,6 +19,7 @@ export interface Http1Parts {
   readonly app: HttpApp;
   readonly guard: ConnectionGuard;
   readonly server: Server;
+  readonly slices: TimeSlices;
   /** Maps each stream that `server` knows to its connection. */
   readonly connections: WeakMap<object, Http1Connection>;
   /** Takes over a connection that starts with the HTTP/2 preface. If null, such a connection is rejected. */
@@ -261,10 +263,10 @@ export class Http1Connection implements GuardedResponse {
 
   /** Passes bytes to `node:http`. Null means the end of the input. */
   #pass(bytes: Bytes | null, path: "node-http" | "node-http-only"): void {
-    const { server, connections } = this.#parts;
+    const { server, slices, connections } = this.#parts;
     this.#path = path;
     if (this.#feed === null) {
-      this.#feed = new ParserFeed(server, this.socket, () => this.#applyBackpressure());
+      this.#feed = new ParserFeed(server, this.socket, slices, () => this.#applyBackpressure());
       connections.set(this.#feed.stream, this);
     }
     this.#feed.add(bytes);

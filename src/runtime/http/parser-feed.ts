@@ -4,7 +4,9 @@ import { Duplex } from "node:stream";
 import { freeBytes } from "../../core/base/mod.ts";
 import type { GuardedRequest } from "../../core/server/guard/mod.ts";
 import type { TcpSocket } from "../shared/mod.ts";
+import { ChunkedFraming } from "./chunked-framing.ts";
 import { HeadRepair } from "./head-repair.ts";
+import type { TimeSlices } from "./time-slices.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -12,12 +14,17 @@ type Bytes = Uint8Array<ArrayBuffer>;
 const freedBytesMin = 16 * 1024;
 /** Long headers are passed in pieces, so that bytes beyond the parser's limit are never copied into a string. */
 const headPieceBytes = 4096;
-const emptyLine = "\r\n\r\n";
+/** A WebSocket's frame may have only six bytes, so a piece of this size can already take milliseconds. */
+const upgradedPieceBytes = 16 * 1024;
+/** How many bytes of a head's empty line may have come with the previous chunk. */
+const overlapBytes = "\r\n\r".length;
 const [lineFeed, carriageReturn] = [0x0a, 0x0d];
 
 /**
  * Feeds a connection's bytes to the parser of `node:http`, with backpressure. `node:http` would run pipelined requests concurrently
  * and so reorder their writes, which is why it gets a request only after the previous response.
+ *
+ * The input is cut into pieces that each take little time whatever they contain, and `TimeSlices` decides when the next may follow.
  */
 export class ParserFeed {
   readonly stream: Duplex;
@@ -25,6 +32,7 @@ export class ParserFeed {
   isUpgraded = false;
   /** Whether the parser has failed. It would fail again for each further piece, and a few kilobytes of empty lines would take seconds. */
   isBroken = false;
+  readonly #slices: TimeSlices;
   readonly #fed: () => void;
   /** The received chunks, with null for the end. The parser has the first one up to `#passedBytes`. */
   readonly #chunks: (Bytes | null)[] = [];
@@ -38,17 +46,19 @@ export class ParserFeed {
   #repair = new HeadRepair();
   /** How much of the last request's body the parser has yet to get, if its length is known. */
   #bodyBytesLeft = 0;
+  #framing = new ChunkedFraming();
   #lastRequest: GuardedRequest | null = null;
 
   /** `fed` is called when `keptBytes` may have changed. */
-  constructor(server: Server, socket: TcpSocket, fed: () => void) {
+  constructor(server: Server, socket: TcpSocket, slices: TimeSlices, fed: () => void) {
+    this.#slices = slices;
     this.#fed = fed;
     this.stream = streamOver(socket, this);
     server.emit("connection", this.stream);
     // The parser's listener runs first. A WebSocket's listener runs after this one, and must see this piece before the next.
     this.stream.on("data", () => {
       this.#isUnread = false;
-      if (!this.#isFeeding) void Promise.resolve().then(() => this.#feed());
+      if (!this.#isFeeding) void Promise.resolve().then(this.#feed);
     });
   }
 
@@ -79,6 +89,7 @@ export class ParserFeed {
     this.#requests++;
     this.#hasBegunHead = false;
     this.#repair = new HeadRepair();
+    this.#framing = new ChunkedFraming();
     this.#lastRequest = request;
     this.#bodyBytesLeft = Number(request.headers["content-length"] ?? 0);
   }
@@ -94,7 +105,7 @@ export class ParserFeed {
     for (const chunk of this.#chunks.splice(0)) if (chunk !== null) this.#free(chunk);
   }
 
-  #feed(): void {
+  readonly #feed = (): void => {
     if (this.#isFeeding) return;
     this.#isFeeding = true;
     for (let chunk = this.#chunks[0]; chunk !== undefined && !this.#isUnread; chunk = this.#chunks[0]) {
@@ -102,7 +113,8 @@ export class ParserFeed {
         this.#chunks.shift();
         this.stream.push(null);
       } else if (this.isBroken || this.#passedBytes === chunk.length) this.#dropFirst(chunk);
-      else if (this.#isGap(chunk[this.#passedBytes])) this.#passedBytes++;
+      else if (!this.#slices.admits(this.#feed)) break;
+      else if (this.#isGap(chunk[this.#passedBytes])) this.#skipGap(chunk);
       // No further request may run after a response that closes the connection.
       else if (!this.isPipelined && (!this.stream.writableEnded || this.#isInBody || this.isUpgraded))
         this.#passPiece(chunk);
@@ -110,7 +122,7 @@ export class ParserFeed {
     }
     this.#isFeeding = false;
     this.#fed();
-  }
+  };
 
   get #isInBody(): boolean {
     return this.#bodyBytesLeft > 0 || this.#lastRequest?.complete === false;
@@ -121,13 +133,13 @@ export class ParserFeed {
     return (byte === carriageReturn || byte === lineFeed) && !this.#hasBegunHead && !this.#isInBody && !this.isUpgraded;
   }
 
-  /** Passes bytes up to the next offset at which the headers or the body could end. */
+  #skipGap(chunk: Bytes): void {
+    while (this.#isGap(chunk[this.#passedBytes])) this.#passedBytes++;
+  }
+
   #passPiece(chunk: Bytes): void {
-    const rest = chunk.subarray(this.#passedBytes);
     const isHead = !this.#isInBody && !this.isUpgraded;
-    const length = this.isUpgraded ? rest.length : this.#bodyBytesLeft || this.#afterEmptyLine(chunk);
-    // The cut stays far from the empty line after the headers, which must not be split.
-    const piece = rest.subarray(0, isHead && length > 2 * headPieceBytes ? headPieceBytes : length);
+    const piece = chunk.subarray(this.#passedBytes, this.#pieceEnd(chunk, this.#passedBytes));
     this.#hasBegunHead ||= isHead;
     this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
     this.#passedBytes += piece.length;
@@ -143,17 +155,11 @@ export class ParserFeed {
     return repaired === text ? piece : Buffer.from(repaired, "latin1");
   }
 
-  /** Returns the number of bytes up to the first possible end of an empty line, or up to the end of the chunk. */
-  #afterEmptyLine(chunk: Bytes): number {
-    const from = this.#passedBytes;
-    const overlap = emptyLine.length - 1;
-    // The line may have begun in the previous chunk.
-    const early = from < overlap ? chunk.subarray(from, overlap).indexOf(lineFeed) : -1;
-    if (early >= 0) return early + 1;
-    if (!this.#isInBody) return endOfHead(chunk, from) - from;
-    const start = from <= overlap ? 0 : from;
-    const at = Buffer.from(chunk.buffer, chunk.byteOffset + start, chunk.length - start).indexOf(emptyLine);
-    return (at < 0 ? chunk.length : start + at + emptyLine.length) - from;
+  /** A piece never reaches beyond the end of the headers or of the body. */
+  #pieceEnd(chunk: Bytes, from: number): number {
+    if (this.isUpgraded) return from + upgradedPieceBytes;
+    if (this.#bodyBytesLeft > 0) return from + this.#bodyBytesLeft;
+    return this.#isInBody ? this.#framing.pieceEnd(chunk, from) : headPieceEnd(chunk, from);
   }
 
   #dropFirst(chunk: Bytes): void {
@@ -169,11 +175,13 @@ export class ParserFeed {
   }
 }
 
-/** Returns the end of the first empty line after `from`, or the chunk's length. In headers, the carriage return is optional. */
-function endOfHead(chunk: Bytes, from: number): number {
-  for (let at = chunk.indexOf(lineFeed, from); at >= 0; at = chunk.indexOf(lineFeed, at + 1))
-    if (chunk[chunk[at - 1] === carriageReturn ? at - 2 : at - 1] === lineFeed) return at + 1;
-  return chunk.length;
+/** Returns the first possible end of an empty line, or a cut before it. In headers, the carriage return is optional. */
+function headPieceEnd(chunk: Bytes, from: number): number {
+  const near = chunk.subarray(0, from + 2 * headPieceBytes);
+  for (let at = near.indexOf(lineFeed, from); at >= 0; at = near.indexOf(lineFeed, at + 1))
+    if (at < overlapBytes || near[near[at - 1] === carriageReturn ? at - 2 : at - 1] === lineFeed) return at + 1;
+  // The cut stays far from the empty line, which must not be split.
+  return near.length < chunk.length ? from + headPieceBytes : chunk.length;
 }
 
 /** Writes of up to this total size are joined into one system call. */

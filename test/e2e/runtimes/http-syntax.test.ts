@@ -32,6 +32,13 @@ describe.each([
     },
   );
 
+  test("a chunked body of tiny chunks and empty lines arrives whole, and so does the request after it", async () => {
+    const chunks = `${"1\r\n\n\r\n".repeat(20_000)}${"5;a=b\r\n0\r\n\r\n\r\n".repeat(1_000)}0\r\nA: b\r\n\r\n`;
+    const first = `POST /whole HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}`;
+    const responses = await exchange(port, first + requestText("/whole", "POST", "Content-Length: 2\r\n", "[]"));
+    expect(responses.map(({ body }) => JSON.parse(body.toString()).length)).toEqual([25_000, 2]);
+  });
+
   if (runtime === "deno")
     test("the HTTP server on Deno accepts cleartext HTTP/2 with prior knowledge", async () => {
       const session = connect(`http://127.0.0.1:${port}`);

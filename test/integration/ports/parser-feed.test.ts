@@ -1,16 +1,17 @@
-import type { Server } from "node:http";
+import { createServer, type Server } from "node:http";
 import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import type { HttpApp, HttpServerOptions } from "../../../src/core/ports/mod.ts";
 import { createServeHttp } from "../../../src/runtime/http/mod.ts";
 import { ParserFeed } from "../../../src/runtime/http/parser-feed.ts";
-import type { TcpSocket } from "../../../src/runtime/shared/mod.ts";
+import { TimeSlices } from "../../../src/runtime/http/time-slices.ts";
+import { clock, type TcpSocket, timers } from "../../../src/runtime/shared/mod.ts";
 import { exchange } from "../../support/raw-http.ts";
 
 test("closing a WebSocket with a backlog fails all unsent messages with one shared error object", async () => {
   const ignore = (): void => undefined;
   const stalled = { write: ignore, destroy: ignore } as unknown as TcpSocket;
-  const feed = new ParserFeed({ emit: ignore } as unknown as Server, stalled, ignore);
+  const feed = new ParserFeed({ emit: ignore } as unknown as Server, stalled, new TimeSlices(clock, timers), ignore);
   feed.isUpgraded = true;
   const errors: unknown[] = [];
   feed.stream.cork();
@@ -18,6 +19,47 @@ test("closing a WebSocket with a backlog fails all unsent messages with one shar
   feed.close();
   await new Promise(setImmediate);
   expect([errors.length, new Set(errors).size]).toEqual([50, 1]);
+});
+
+/** Feeds bytes at once to a parser whose pieces each use up a slice. Resolves to the number of pieces in each turn. */
+async function piecesByTurn(text: string, isUpgraded = false): Promise<readonly number[]> {
+  const ignore = (): void => undefined;
+  const socket = { write: ignore, destroy: ignore } as unknown as TcpSocket;
+  let pieces = 0;
+  const server = createServer((request) => feed.began(request.resume()));
+  const slices = new TimeSlices({ monotonicMs: () => pieces * 1_000 }, timers);
+  const feed: ParserFeed = new ParserFeed(
+    isUpgraded ? ({ emit: ignore } as unknown as Server) : server,
+    socket,
+    slices,
+    ignore,
+  );
+  feed.isUpgraded = isUpgraded;
+  feed.stream.on("data", () => pieces++);
+  feed.add(Buffer.from(text));
+  const counts: number[] = [];
+  for (let before = 0; feed.keptBytes > 0; before = pieces) {
+    await new Promise(setImmediate);
+    if (pieces > before) counts.push(pieces - before);
+  }
+  feed.close();
+  return counts;
+}
+
+const head = "POST / HTTP/1.1\r\nHost: x\r\n";
+const chunkedHead = `${head}Transfer-Encoding: chunked\r\n\r\n`;
+
+test.each([" ", "\r\n"])("a chunk that is full of %j reaches the parser as one piece", async (padding) => {
+  const data = padding.repeat(100_000);
+  expect(await piecesByTurn(`${chunkedHead}${data.length.toString(16)}\r\n${data}\r\n0\r\n\r\n`)).toEqual([1, 1]);
+});
+
+test.each([
+  ["one-byte chunks", `${chunkedHead}${"1\r\n \r\n".repeat(10 * 256)}0\r\n\r\n`, 12, false],
+  ["white space in a header", `${head}a:${" ".repeat(10 * 4096)}\r\n\r\n`, 10, false],
+  ["a WebSocket's frames", "x".repeat(10 * 16 * 1024), 10, true],
+])("%s reach the parser in short pieces, between which the event loop turns", async (_, text, count, isUpgraded) => {
+  expect(await piecesByTurn(text, isUpgraded)).toEqual(Array(count).fill(1));
 });
 
 test("the parser gets no more bytes after a malformed request, where each empty line would be another costly error", async () => {

@@ -1,17 +1,10 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, hexDigit, type Outcome } from "../../base/mod.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const percentSign = 0x25;
 const plusSign = 0x2b;
 const space = 0x20;
-
-function hexDigit(code: number | undefined): number {
-  if (code === undefined) return -1;
-  if (code >= 0x30 && code <= 0x39) return code - 0x30;
-  const lower = code | 0x20;
-  return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
-}
 
 /**
  * Decodes percent escapes, and `+` with `plusIsSpace`. The result may be invalid UTF-8. The error is the first bad escape:
