@@ -83,9 +83,12 @@ const jsonAsText = textError(
   "the body is JSON, but its Content-Type is text/plain, which means SQL: send Content-Type: application/json",
 );
 
+/** JSON after more white space than this gets a syntax error from SQLite instead. */
+const blankBytesMax = 4096;
+
 /** No SQL statement begins with a bracket. */
 function beginsAsJson(body: Bytes): boolean {
-  const first = body.find((byte) => byte > 0x20);
+  const first = body.find((byte, at) => byte > 0x20 || at === blankBytesMax);
   return first === 0x5b || first === 0x7b;
 }
 

@@ -87,26 +87,34 @@ function parseTarget(url: string): Target {
   return { path: path.value, rawQuery, route: routedPath(path.value), parameters };
 }
 
+const hranaEnd = /\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$/;
+const namedStart = "/dev/";
+
 /**
- * The path of a named database for libSQL clients: `/dev/NAME/`. They replace everything after the last slash of their URL, so without
- * the trailing slash the name is lost.
+ * Returns what stands between `/dev/` and a Hrana route, or null for other paths. libSQL clients name a database as `/dev/NAME/`. They
+ * replace everything after the last slash of their URL, so without the trailing slash the name is lost, and the result is undefined.
  */
-const namedPath = /\/dev\/(?:(.*)\/)?(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$/;
+function nameBeforeHrana(path: string): string | null | undefined {
+  const start = path.indexOf(namedStart);
+  const end = start < 0 ? -1 : path.search(hranaEnd);
+  const nameStart = start + namedStart.length;
+  if (end < nameStart - 1) return null;
+  return end < nameStart ? undefined : path.slice(nameStart, end);
+}
 
 /** libSQL's routes besides Hrana under that path. */
 const namedPlainPath = /^\/dev\/([^/]+)(\/(?:dump|health|version|info|pull-updates)?)$/;
 
 function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Parameters> {
-  const found = namedPath.exec(path) ?? namedPlainPath.exec(path);
-  if (found === null || !parameters.ok) return parameters;
-  const [, name] = found;
+  const name = namedPlainPath.exec(path)?.[1] ?? nameBeforeHrana(path);
+  if (name === null || !parameters.ok) return parameters;
   if (name === undefined) return failed("the URL of a named database ends with a slash: /dev/NAME/");
   const error = parameters.value.database === null ? databaseNameError(name) : "db can't be used with /dev/NAME/";
   return error === null ? done(inDatabase(parameters.value, name, false)) : failed(error);
 }
 
 const prefixes = /^\/(?:db\/(?:execute|query|request|backup|load|sql)|remove|status|nodes|readyz)/;
-/** libSQL clients append their paths to the path of their base URL. That prefix is ignored unless it matches `namedPath`. */
+/** libSQL clients append their paths to the path of their base URL. That prefix is ignored unless it names a database. */
 const hrana = /^\/.+(\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor)))$/;
 /** libSQL clients first probe which protocol versions the server supports. */
 const hranaVersion = /\/dev\/[^/]+(\/v(?:[123]|3-protobuf))$/;

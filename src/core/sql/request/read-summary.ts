@@ -16,11 +16,18 @@ const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${statefulBaton})"`);
 const lastRequests = /"(?:sql|type)"\s*:\s*"([^"]*)/g;
 const isEnding = beginsWith("commit", "end", "rollback", "close");
 
-const [quote, backslash, colon] = [0x22, 0x5c, 0x3a];
+const [space, quote, backslash, colon] = [0x20, 0x22, 0x5c, 0x3a];
 /** JSON nesting depth of a pipeline's requests. An `sql` member at this depth is not a single statement to execute. */
 const requestDepth = 3;
 const decoder = new TextDecoder();
 const unknownText: StatementWords = { type: "other" };
+const verbLength = 6;
+const commonVerbs: readonly { readonly verb: string; readonly words: StatementWords }[] = [
+  { verb: "select", words: { type: "read" } },
+  { verb: "insert", words: { type: "write" } },
+  { verb: "update", words: { type: "write" } },
+  { verb: "delete", words: { type: "write" } },
+];
 
 /** Summarizes a body for routing. Does not validate the JSON; the thread that runs the body does that. */
 export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): RequestSummary {
@@ -189,11 +196,15 @@ function textAt(json: Uint8Array, start: number, end: number): Uint8Array {
 
 /** Classifies the statement between the two quotes. Most start with their verb, and then need not be unescaped. */
 function wordsAt(json: Uint8Array, start: number, end: number): StatementWords {
-  const first = (json[start + 1] ?? 0) | 0x20;
-  // The first letters of SELECT, INSERT, UPDATE and DELETE.
-  if (first === 0x73 || first === 0x69 || first === 0x75 || first === 0x64) {
-    const words = readStatement(json, start + 1);
-    if (words.type === "read" || words.type === "write") return words;
-  }
+  const afterVerb = json[start + 1 + verbLength];
+  if (afterVerb === space || afterVerb === backslash)
+    for (const { verb, words } of commonVerbs) if (hasLetters(json, start + 1, verb)) return words;
   return readStatement(textAt(json, start, end));
+}
+
+/** Returns whether the letters of a lowercase word begin at `from`, in either case. */
+function hasLetters(json: Uint8Array, from: number, word: string): boolean {
+  let same = 0;
+  while (same < word.length && ((json[from + same] ?? 0) | 0x20) === word.charCodeAt(same)) same++;
+  return same === word.length;
 }

@@ -65,6 +65,12 @@ describe("format of the body", () => {
     }
     expect(node.calls).toEqual([]);
   });
+
+  test("the main thread searches only the start of a text/plain body for JSON", async () => {
+    const node = new FakeNode();
+    await node.post("/db/query", `${" ".repeat(5_000)}[]`, { "Content-Type": "text/plain" });
+    expect(node.calls).toHaveLength(1);
+  });
 });
 
 describe("GET", () => {

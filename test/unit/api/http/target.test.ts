@@ -30,6 +30,11 @@ test.each([
   expect(read(raw).rawQuery).toBe(rawQuery);
 });
 
+// A pattern that backtracks would take hours.
+test("a path with a million repetitions of /dev is parsed", () => {
+  expect(read("/dev".repeat(1_000_000)).parameters).toMatchObject({ value: { database: null } });
+});
+
 test("an invalid percent-escape in the URL path is reported as a parameter error", () => {
   expect(read("/%zz").parameters).toEqual({ ok: false, error: 'invalid URL escape "%zz"' });
 });

@@ -65,6 +65,20 @@ test("the request pre-scan asks for the write lock in advance only if the transa
   expect(pipeline({ baton: '0.0.0.0.[["busy_timeout","5"]]', requests }).needsLock).toBe(false);
 });
 
+test("the request pre-scan reads each byte a few times, even if no statement closes its comment", () => {
+  const body = encoder.encode(JSON.stringify(Array(1_000).fill("select/*")));
+  let reads = 0;
+  const counted = new Proxy(body, {
+    get(bytes, key) {
+      reads++;
+      const value = Reflect.get(bytes, key);
+      return typeof value === "function" ? value.bind(bytes) : value;
+    },
+  });
+  expect(summaryOf("json", counted).writes).toBe(false);
+  expect(reads).toBeLessThan(10 * body.length);
+});
+
 test("the pre-scan of a long Hrana request finds the baton at either end, and whether a transaction stays open", () => {
   const long = { type: "execute", stmt: { sql: "SELECT ?", args: [{ type: "text", value: "x".repeat(99_000) }] } };
   expect(pipeline({ baton, requests: [long] }).baton).toBe(baton);
