@@ -173,6 +173,8 @@ export interface WebSocketPeer {
   readonly unsentBytes: number;
   /** `isText` with bytes: they are the UTF-8 of a text message. */
   send(message: WebSocketMessage, isText?: boolean): void;
+  /** Stops or resumes reading from the client, if the runtime can. Messages that were already read still arrive. */
+  pause?(on: boolean): void;
   /** Sends what is waiting, and then closes the connection. */
   close(code: number, reason: string): void;
   /** Ends the connection at once, and drops what it has buffered. */

@@ -145,6 +145,7 @@ export class MemoryGuard {
           this.#passed(message.length);
           peer.send(message, isText);
         },
+        pause: (on) => peer.pause?.(on),
         close: (code, reason) => peer.close(code, reason),
         terminate: () => peer.terminate(),
       });

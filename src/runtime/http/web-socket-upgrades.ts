@@ -96,6 +96,7 @@ export class WebSocketUpgrades {
         sendWithPings(message, !isText);
         if (connection.writableLength > corkedBytesMax) flush();
       },
+      pause: (on) => (on ? socket.pause() : socket.resume()),
       close(code, reason) {
         socket.close(code, reason);
         flush();

@@ -17,6 +17,7 @@ export interface WebSocketTransport {
   readonly subprotocol: string;
   unsentBytes(): number;
   send(message: WebSocketMessage, isText: boolean): void;
+  pause?(on: boolean): void;
   close(code: number, reason: string): void;
   /** Closes the connection without a close frame. */
   terminate(): void;
@@ -64,6 +65,10 @@ export class OpenWebSocket implements WebSocketPeer {
 
   send(message: WebSocketMessage, isText = typeof message === "string"): void {
     if (this.#isOpen) this.#transport.send(message, isText);
+  }
+
+  pause(on: boolean): void {
+    this.#transport.pause?.(on);
   }
 
   close(code: number, reason: string): void {

@@ -1,21 +1,16 @@
 import { joinBytes } from "../../base/mod.ts";
-import {
-  closeList,
-  closeObject,
-  isString,
-  JsonScanner,
-  NotJson,
-  scalar,
-  textOf,
-  utf8Of,
-} from "../../sql/request/mod.ts";
+import { isString, JsonScanner, NotJson, scalar, textOf, utf8Of } from "../../sql/request/mod.ts";
+import { JsonWalk, type Visitor } from "./json-walk.ts";
 
 /** Placeholder for an array, an object or an overlong string where a scalar was expected. */
 export const invalid = Symbol("invalid value");
 type Simple = string | number | boolean | null | typeof invalid;
 
 const simpleMembers = ["type", "stream_id", "cursor_id", "sql_id", "max_count", "sql"] as const;
+const messageMembers = ["type", "jwt", "request_id", "request"] as const;
 const requestMembers = [...simpleMembers, "stmt", "batch"] as const;
+const partMembers = ["sql_id", "stmt", "batch", "steps"] as const;
+const statementMembers = ["sql_id"] as const;
 
 /** The members of a request that the WebSocket itself needs. The thread that runs the request parses the rest. */
 export type ClientRequest = { [Name in (typeof simpleMembers)[number]]?: Simple } & {
@@ -37,37 +32,50 @@ export interface ClientMessage {
 const lengthsMax = { jwt: 64 * 1024, sql: 2 * 1024 * 1024, other: 64 } as const;
 /** More than a client can store. */
 const textIdsMax = 1_000;
+/** A statement lies three objects deep: in the request, its batch and a step. */
+const statementDepth = 3;
+const escapeBytesMax = "\\u0000".length;
 const encoder = new TextEncoder();
 
-/** Reads a JSON message without building its tree, which could take 30 times its size. Returns null if it is not a JSON object. */
-export function readMessage(bytes: Uint8Array): ClientMessage | null {
+/** Lets other work run between the pieces of a long message. */
+export type Pause = () => Promise<void>;
+
+/** Reads a JSON message, at once if it is short. The result is null if it is not a JSON object. */
+export function readMessage(bytes: Uint8Array, pause: Pause): ClientMessage | null | Promise<ClientMessage | null> {
   const json = new JsonScanner(bytes);
+  if (json.kind() !== "object") return null;
   const message: ClientMessage = {};
-  try {
-    const isObject = eachMember(json, ["type", "jwt", "request_id", "request"], (name) => {
-      if (name === "request") message.request = readRequest(json);
-      else message[name] = readSimple(json, name);
-    });
-    return isObject && json.peek() < 0 ? message : null;
-  } catch (error) {
-    if (error instanceof NotJson) return null;
-    throw error;
-  }
+  const visitor: Visitor<(typeof messageMembers)[number]> = {
+    names: messageMembers,
+    visit(name) {
+      if (name !== "request") {
+        message[name] = readSimple(json, name);
+        return undefined;
+      }
+      message.request = json.kind() === "object" ? { json: bytes, textIds: new Set() } : null;
+      return message.request === null ? undefined : requestVisitor(json, message.request);
+    },
+  };
+  return walk(json, visitor, pause, () => (json.peek() < 0 ? message : null));
 }
 
-function readRequest(json: JsonScanner): ClientRequest | null {
+function requestVisitor(json: JsonScanner, request: ClientRequest): Visitor<(typeof requestMembers)[number]> {
   const start = json.at;
-  const request: ClientRequest = { json: json.bytes, textIds: new Set() };
   const found = (id: Simple): void => {
     if (id !== null && request.textIds.size < textIdsMax) request.textIds.add(id);
   };
-  const isObject = eachMember(json, requestMembers, (name) => {
-    if (name === "stmt" || name === "batch") findTextIds(json, found);
-    else request[name] = readSimple(json, name);
-  });
-  found(request.sql_id ?? null);
-  request.json = json.bytes.subarray(start, json.at);
-  return isObject ? request : null;
+  return {
+    names: requestMembers,
+    visit(name) {
+      if (name === "stmt" || name === "batch") return textIdFinder(json, found);
+      request[name] = readSimple(json, name);
+      return undefined;
+    },
+    end() {
+      found(request.sql_id ?? null);
+      request.json = json.bytes.subarray(start, json.at);
+    },
+  };
 }
 
 /**
@@ -78,58 +86,88 @@ export function withTexts(
   request: Uint8Array,
   texts: ReadonlyMap<unknown, string>,
   addedMax: number,
-): Uint8Array | null {
+  pause: Pause,
+): Uint8Array | null | Promise<Uint8Array | null> {
   const json = new JsonScanner(request);
   const parts: Uint8Array[] = [];
   let [copied, added] = [0, 0];
-  findTextIds(json, (id, start, end) => {
+  const finder = textIdFinder(json, (id, start, end) => {
     const sql = texts.get(id);
-    if (sql === undefined || start < copied) return;
+    // An ID that is an array or an object has not been read.
+    if (sql === undefined || start < copied || start === end) return;
     added += sql.length + ',"sql":""'.length;
     if (added > addedMax) return;
     // The text goes last in its object, so that it overrides a `"sql":null`.
-    const members = `null${textOf(request.subarray(end, json.at - 1))},"sql":${JSON.stringify(sql)}`;
-    parts.push(request.subarray(copied, start), encoder.encode(members));
+    const member = encoder.encode(`,"sql":${JSON.stringify(sql)}`);
+    parts.push(request.subarray(copied, start), nullBytes, request.subarray(end, json.at - 1), member);
     copied = json.at - 1;
   });
-  return added > addedMax ? null : joinBytes([...parts, request.subarray(copied)]);
+  if (finder === undefined) return request;
+  return walk(json, finder, pause, () => (added > addedMax ? null : joinBytes([...parts, request.subarray(copied)])));
 }
 
-/** Reads a request or a part of one. Calls `found` at the end of each object that has a `sql_id`, with the position of that value. */
-function findTextIds(json: JsonScanner, found: (id: Simple, start: number, end: number) => void, depth = 0): void {
-  let use: Parameters<typeof found> | undefined;
-  // A statement lies three objects deep: in the request, its batch and a step.
-  eachMember(json, depth < 3 ? (["sql_id", "stmt", "batch", "steps"] as const) : ["sql_id"], (name) => {
-    const start = json.at;
-    if (name === "sql_id") use = [readSimple(json, name), start, json.at];
-    else if (name !== "steps" || json.kind() !== "array") findTextIds(json, found, depth + 1);
-    else for (let more = json.enter(closeList); more; more = json.next(closeList)) findTextIds(json, found, depth + 1);
-  });
-  if (use !== undefined) found(...use);
-}
+const nullBytes = encoder.encode("null");
 
-/** Calls `read` before the value of each named member, and skips the others. Skips a value that is no object, and returns false. */
-function eachMember<const Name extends string>(
+/**
+ * Returns a visitor for a request or a part of one, unless the next value is no object. It calls `found` at the end of each object that
+ * has a `sql_id`, with the position of that value.
+ */
+function textIdFinder(
   json: JsonScanner,
-  names: readonly Name[],
-  read: (name: Name) => void,
-): boolean {
-  if (json.kind() !== "object") {
-    json.skipValue();
-    return false;
-  }
-  for (let more = json.enter(closeObject); more; more = json.next(closeObject)) {
-    const name = names[json.readWord(names)];
-    json.readColon();
-    if (name === undefined) json.skipValue();
-    else read(name);
-  }
-  return true;
+  found: (id: Simple, start: number, end: number) => void,
+  depth = 0,
+): Visitor<(typeof partMembers)[number]> | undefined {
+  if (json.kind() !== "object") return undefined;
+  let use: Parameters<typeof found> | undefined;
+  return {
+    names: depth < statementDepth ? partMembers : statementMembers,
+    visit(name) {
+      if (name === "steps" && json.kind() === "array")
+        return { names: null, visit: () => textIdFinder(json, found, depth + 1) };
+      if (name !== "sql_id") return textIdFinder(json, found, depth + 1);
+      const start = json.at;
+      use = [readSimple(json, name), start, json.at];
+      return undefined;
+    },
+    end() {
+      if (use !== undefined) found(...use);
+    },
+  };
 }
 
+/** Runs a visitor with a pause after each piece, and returns `result`, or null if the JSON is malformed. */
+function walk<T>(json: JsonScanner, visitor: Visitor, pause: Pause, result: () => T): T | null | Promise<T | null> {
+  const walker = new JsonWalk(json, visitor);
+  const readPiece = (): T | null | typeof unfinished => {
+    try {
+      return walker.readPiece() ? result() : unfinished;
+    } catch (error) {
+      if (error instanceof NotJson) return null;
+      throw error;
+    }
+  };
+  const first = readPiece();
+  return first === unfinished ? readRest(readPiece, pause) : first;
+}
+
+const unfinished = Symbol("more pieces follow");
+
+async function readRest<T>(readPiece: () => T | typeof unfinished, pause: Pause): Promise<T> {
+  for (;;) {
+    await pause();
+    const read = readPiece();
+    if (read !== unfinished) return read;
+  }
+}
+
+/** Leaves an array or an object unread, so that the walk skips it. */
 function readSimple(json: JsonScanner, name: string): Simple {
-  const value = scalar(json);
-  if (!isString(value)) return typeof value === "symbol" ? invalid : (value ?? null);
-  if (name === "sql") return textOf(utf8Of(value).subarray(0, lengthsMax.sql));
-  return value.bytes.length > lengthsMax[name === "jwt" ? name : "other"] ? invalid : textOf(utf8Of(value));
+  const kind = json.kind();
+  const value = kind === "array" || kind === "object" ? invalid : scalar(json);
+  if (typeof value === "symbol") return invalid;
+  if (!isString(value)) return value ?? null;
+  if (name !== "sql")
+    return value.bytes.length > lengthsMax[name === "jwt" ? name : "other"] ? invalid : textOf(utf8Of(value));
+  const start = { ...value, bytes: value.bytes.subarray(0, (lengthsMax.sql + 1) * escapeBytesMax) };
+  return textOf(utf8Of(start).subarray(0, lengthsMax.sql));
 }

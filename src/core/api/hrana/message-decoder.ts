@@ -1,46 +1,48 @@
-import { Reservation } from "../../base/mod.ts";
-import { delay } from "../../ports/mod.ts";
-import type { Api } from "../http/mod.ts";
+import { andThen, isPromise } from "../../base/mod.ts";
+import { type ClientMessage, type Pause, readMessage } from "./client-message.ts";
 import { requestBytesMax } from "./message-limits.ts";
 import { protobufToJson, protobufToJsonInPieces } from "./protobuf-decoder.ts";
 import { clientMessage } from "./protobuf-schema.ts";
 
-/** Longer messages are decoded in pieces. */
+/** Longer protobuf messages are converted in pieces. */
 const shortBytesMax = 64 * 1024;
-type DecoderApi = Pick<Api, "config" | "bodyMemory">;
 
-/** Converts a client's protobuf messages to JSON, in order. Long messages are decoded incrementally, so that other clients don't wait. */
+interface DecoderEvents {
+  /** `message` is null if it is malformed. */
+  decoded(message: ClientMessage | null): void;
+  failed(error: unknown): void;
+  /** Tells when further messages would have to wait, and when they no longer would. */
+  busy(isBusy: boolean): void;
+}
+
+/** Decodes a client's messages in order. Long messages are decoded incrementally, so that other clients don't wait. */
 export class MessageDecoder {
-  readonly #api: DecoderApi;
-  readonly #decoded: (json: Uint8Array) => void;
-  readonly #failed: (error: unknown) => void;
+  readonly #isProtobuf: boolean;
+  readonly #pause: Pause;
+  readonly #events: DecoderEvents;
   /** Settles once the queued messages are decoded. Null if there are none. */
   #waiting: Promise<void> | null = null;
   #hasEnded = false;
 
-  /** `decoded` receives each message as JSON, or nothing if the message is malformed. */
-  constructor(api: DecoderApi, decoded: (json: Uint8Array) => void, failed: (error: unknown) => void) {
-    this.#api = api;
-    this.#decoded = decoded;
-    this.#failed = failed;
+  constructor(isProtobuf: boolean, pause: Pause, events: DecoderEvents) {
+    this.#isProtobuf = isProtobuf;
+    this.#pause = pause;
+    this.#events = events;
   }
 
-  /** Returns false if there is no memory for a message that has to wait. */
-  decode(message: Uint8Array, database: string | null = null): boolean {
-    if (this.#waiting === null && message.length <= shortBytesMax) {
-      this.#decoded(jsonOf(protobufToJson(clientMessage, message, requestBytesMax)));
-      return true;
-    }
-    const memory = new Reservation(this.#api.bodyMemory, database);
-    if (!memory.add(message.length)) return false;
-    const turn = this.#decodeAfter(this.#waiting, message)
-      .catch(this.#failed)
-      .then(() => {
-        memory.resize(0);
-        if (this.#waiting === turn) this.#waiting = null;
-      });
+  /** Returns a promise, which never rejects, unless the message has been decoded at once. */
+  decode(message: Uint8Array): void | Promise<void> {
+    const before = this.#waiting;
+    const decoding = before === null ? this.#decodeNow(message) : this.#decodeAfter(before, message);
+    if (!isPromise(decoding)) return;
+    const turn = decoding.catch(this.#events.failed).then(() => {
+      if (this.#waiting !== turn) return;
+      this.#waiting = null;
+      this.#events.busy(false);
+    });
     this.#waiting = turn;
-    return true;
+    if (before === null) this.#events.busy(true);
+    return turn;
   }
 
   /** Drops the queued messages after the client has disconnected. */
@@ -48,14 +50,21 @@ export class MessageDecoder {
     this.#hasEnded = true;
   }
 
-  async #decodeAfter(before: Promise<void> | null, message: Uint8Array): Promise<void> {
-    const pause = (): Promise<void> => delay(this.#api.config.timers, 0);
+  async #decodeAfter(before: Promise<void>, message: Uint8Array): Promise<void> {
     await before;
-    // Decoding a message that is one long string never yields by itself.
-    if (before !== null && message.length > shortBytesMax) await pause();
-    if (this.#hasEnded) return;
-    this.#decoded(jsonOf(await protobufToJsonInPieces(clientMessage, message, requestBytesMax, pause)));
+    if (!this.#hasEnded) await this.#decodeNow(message);
+  }
+
+  #decodeNow(message: Uint8Array): void | Promise<void> {
+    const read = andThen(this.#jsonOf(message), (json) => readMessage(json, this.#pause));
+    return andThen(read, (decoded) => (this.#hasEnded ? undefined : this.#events.decoded(decoded)));
+  }
+
+  #jsonOf(message: Uint8Array): Uint8Array | Promise<Uint8Array> {
+    if (!this.#isProtobuf) return message;
+    if (message.length <= shortBytesMax) return orEmpty(protobufToJson(clientMessage, message, requestBytesMax));
+    return protobufToJsonInPieces(clientMessage, message, requestBytesMax, this.#pause).then(orEmpty);
   }
 }
 
-const jsonOf = (json: ReturnType<typeof protobufToJson>): Uint8Array => (json.ok ? json.value : new Uint8Array(0));
+const orEmpty = (json: ReturnType<typeof protobufToJson>): Uint8Array => (json.ok ? json.value : new Uint8Array(0));

@@ -10,10 +10,14 @@ const varintBytesMax = 10;
 const exactBytesMax = 7;
 /** Length in JSON of what is decoded at a time. */
 const pieceBytes = 128 * 1024;
+/** How many fields are read at a time. Unknown and repeated ones take time without adding to the JSON. */
+const pieceFields = 128 * 1024;
+
+const unlimited = Number.POSITIVE_INFINITY;
 
 /** Converts a protobuf message into JSON in UTF-8, `bytesMax` at most. Ignores unknown fields. */
 export function protobufToJson(message: Message, bytes: Uint8Array, bytesMax: number): Outcome<Bytes> {
-  const json = new ProtobufDecoder(message, bytes, bytesMax).decode(Number.POSITIVE_INFINITY);
+  const json = new ProtobufDecoder(message, bytes, bytesMax).decode(unlimited, unlimited);
   return present(json, "a piece without a limit is the last one");
 }
 
@@ -26,7 +30,7 @@ export async function protobufToJsonInPieces(
 ): Promise<Outcome<Bytes>> {
   const decoder = new ProtobufDecoder(message, bytes, bytesMax);
   for (;;) {
-    const json = decoder.decode(pieceBytes);
+    const json = decoder.decode(pieceBytes, pieceFields);
     if (json !== null) return json;
     await pause();
   }
@@ -43,12 +47,22 @@ interface Level extends Span {
   readonly message: Message;
   /** Number of objects that end with the message. */
   readonly objects: number;
-  /** Numbers of the fields that it has, as bits. Null until the message is read. */
-  numbers: number | null;
-  /** Position of the current field in `message`. */
+  /** Numbers of the fields that it has, as bits. */
+  numbers: number;
+  /** Position of the current field in `message`, or -1 while `numbers` are collected. */
   place: number;
-  /** Position after the last item of the current list. Null before a list. */
-  itemEnd: number | null;
+  /** Where the search for the current field continues. */
+  at: number;
+  /** The last value of the current field so far, unless that is a list. */
+  last: Span | null;
+  isInList: boolean;
+}
+
+function toNextField(level: Level): void {
+  level.place++;
+  level.at = level.start;
+  level.last = null;
+  level.isInList = false;
 }
 
 /** Lengths of values by wire type, not counting a varint. Wire types without an entry, such as groups, are refused. */
@@ -74,6 +88,8 @@ class ProtobufDecoder {
   #tag = 0;
   /** Beginning of its value. */
   #start = 0;
+  /** How many more fields this piece may read. */
+  #fieldsLeft = 0;
 
   constructor(message: Message, bytes: Uint8Array, bytesMax: number) {
     this.#bytes = bytes;
@@ -83,13 +99,17 @@ class ProtobufDecoder {
     this.#output.bytesMax = bytesMax;
   }
 
-  /** Continues to the end, or to the first item of a list after `jsonBytes` more. Returns null if there is more to decode. */
-  decode(jsonBytes: number): Outcome<Bytes> | null {
+  /**
+   * Continues to the end, until it has read so many `fields`, or to the first item of a list after `jsonBytes` more. Returns null if
+   * there is more to decode.
+   */
+  decode(jsonBytes: number, fields: number): Outcome<Bytes> | null {
+    this.#fieldsLeft = fields;
     const output = this.#output;
     const pieceEnd = output.length + jsonBytes;
     try {
       for (let level = this.#levels.at(-1); level !== undefined; level = this.#levels.at(-1)) {
-        if (output.length >= pieceEnd && level.itemEnd !== null) return null;
+        if (this.#fieldsLeft === 0 || (output.length >= pieceEnd && level.isInList)) return null;
         this.#advance(level);
       }
     } catch (thrown) {
@@ -102,45 +122,53 @@ class ProtobufDecoder {
   #enter(message: Message, { start, end }: Span, objects: number): void {
     if (this.#levels.length === levelsMax) throw new Refusal("the message is nested too deeply");
     this.#check(this.#output.length <= this.#output.bytesMax);
-    this.#levels.push({ start, end, message, objects, numbers: null, place: 0, itemEnd: null });
+    this.#levels.push({ start, end, message, objects, numbers: 0, place: -1, at: start, last: null, isInList: false });
   }
 
-  /** Writes a level's next field or item, or its end. */
+  /** Writes a level's next field or item, or its end. It may stop within a search, which the next call continues. */
   #advance(level: Level): void {
-    level.numbers ??= this.#numbersIn(level);
+    if (level.place < 0) {
+      this.#collectNumbers(level);
+      return;
+    }
     const field = level.message[level.place];
     if (field === undefined) {
       for (let open = level.objects; open > 0; open--) this.#output.close("}");
       this.#levels.pop();
     } else if (field.count === "list") this.#item(level, field);
-    else {
-      level.place++;
-      if (field.count === "required" || level.numbers & (1 << field.number)) this.#member(level, field);
-    }
+    else if (field.count === "required" || level.numbers & (1 << field.number)) this.#findLast(level, field);
+    else level.place++;
   }
 
   #item(level: Level, field: Field): void {
     const output = this.#output;
-    if (level.itemEnd === null) {
+    if (!level.isInList) {
       output.member(field.member ?? "");
       output.open("[");
+      level.isInList = true;
     }
-    const item = this.#find(field, level.itemEnd ?? level.start, level.end);
-    level.itemEnd = item?.end ?? null;
-    if (item === null) {
-      output.close("]");
-      level.place++;
-    } else {
+    const item = this.#find(level, field);
+    if (item !== null) {
       output.item();
       this.#value(field.kind, item);
+    } else if (level.at === level.end) {
+      output.close("]");
+      toNextField(level);
     }
   }
 
-  #member({ start, end }: Level, field: Field): void {
+  /** Writes a field's last value, which overrides the earlier ones. */
+  #findLast(level: Level, field: Field): void {
+    for (let next = this.#find(level, field); next !== null; next = this.#find(level, field)) level.last = next;
+    if (level.at < level.end) return;
+    const { last } = level;
+    toNextField(level);
+    this.#member(field, last);
+  }
+
+  #member(field: Field, last: Span | null): void {
     const output = this.#output;
     const { kind, member, type, within } = field;
-    let last: Span | null = null;
-    for (let next = this.#find(field, start, end); next !== null; next = this.#find(field, next.end, end)) last = next;
     if (last === null && field.count !== "required") return;
     if (within !== null) {
       output.member(within);
@@ -169,6 +197,7 @@ class ProtobufDecoder {
     else if (kind === "bytes") this.#check(output.base64(this.#bytes.subarray(start, end)));
     else if (kind === "text") {
       const text = this.#bytes.subarray(start, end);
+      this.#check(text.length <= output.bytesMax);
       if (!isUtf8(text)) throw new Refusal("a string is not valid UTF-8");
       this.#check(output.string(text));
     } else if (kind === "double") {
@@ -193,27 +222,27 @@ class ProtobufDecoder {
     }
   }
 
-  /** Returns the numbers of a message's fields, as bits. */
-  #numbersIn({ start, end }: Span): number {
-    let numbers = 0;
-    for (let at = start; at < end; ) {
-      at = this.#next(at, end);
-      numbers |= 1 << Math.min(this.#tag / 8, 31);
+  #collectNumbers(level: Level): void {
+    while (level.at < level.end && this.#fieldsLeft > 0) {
+      level.at = this.#next(level.at, level.end);
+      level.numbers |= 1 << Math.min(this.#tag / 8, 31);
     }
-    return numbers;
+    if (level.at === level.end) toNextField(level);
   }
 
-  /** Returns a field's first value between two positions, or null. */
-  #find(field: Field, from: number, end: number): Span | null {
-    for (let at = from; at < end; ) {
-      at = this.#next(at, end);
-      if (this.#tag === tagOf(field)) return { start: this.#start, end: at };
+  /** Returns a field's next value, or null at the end of the level or of the piece. */
+  #find(level: Level, field: Field): Span | null {
+    const tag = tagOf(field);
+    while (level.at < level.end && this.#fieldsLeft > 0) {
+      level.at = this.#next(level.at, level.end);
+      if (this.#tag === tag) return { start: this.#start, end: level.at };
     }
     return null;
   }
 
   /** Reads the field at `at`, and returns the position after its value. */
   #next(at: number, end: number): number {
+    this.#fieldsLeft--;
     this.#tag = this.#varint(at, end);
     this.#start = this.#at;
     const wireType = this.#tag % 8;

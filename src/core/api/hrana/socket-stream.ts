@@ -12,7 +12,7 @@ import {
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
 import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
-import { type ClientRequest, withTexts } from "./client-message.ts";
+import { type ClientRequest, type Pause, withTexts } from "./client-message.ts";
 import { bufferResponse, cursorEnd, ResponseText, responseTooLarge } from "./response-text.ts";
 import { noTexts } from "./stored-texts.ts";
 
@@ -50,6 +50,7 @@ export const errorText = (code: string, message: string): string => JSON.stringi
  */
 export class SocketStream {
   readonly #run: RunBody;
+  readonly #pause: Pause;
   readonly #responseBytesMax: number;
   #baton: string | null = null;
   /** The last baton that carried the whole state of the stream. */
@@ -60,8 +61,9 @@ export class SocketStream {
   /** The error with which the server has ended the transaction, or has lost temporary objects. Requests get it until a COMMIT or ROLLBACK. */
   #lost: string | null = null;
 
-  constructor(run: RunBody, responseBytesMax: number) {
+  constructor(run: RunBody, pause: Pause, responseBytesMax: number) {
     this.#run = run;
+    this.#pause = pause;
     this.#responseBytesMax = responseBytesMax;
   }
 
@@ -103,7 +105,7 @@ export class SocketStream {
     if (!this.#hasState) this.#statelessBaton = this.#baton;
     const isCursor = request.type === "open_cursor";
     if (isCursor) await this.#closeCursor();
-    const inlined = texts.size === 0 ? request.json : withTexts(request.json, texts, textsLengthMax);
+    const inlined = texts.size === 0 ? request.json : await withTexts(request.json, texts, textsLengthMax, this.#pause);
     const json = inlined ?? request.json;
     if (this.#lost !== null) return this.#afterLoss(json, this.#lost);
     const refusal =

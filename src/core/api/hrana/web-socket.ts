@@ -6,9 +6,10 @@ import {
   type WebSocketListener,
   type WebSocketMessage,
   type WebSocketPeer,
+  yieldToEvents,
 } from "../../ports/mod.ts";
 import { type Api, type Bytes, ordinaryBodyBytes, type Parameters, type Target } from "../http/mod.ts";
-import { type ClientRequest, invalid, readMessage } from "./client-message.ts";
+import { type ClientMessage, type ClientRequest, invalid, type Pause } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
 import { PipelineSocket, pipelineSubprotocol } from "./pipeline-socket.ts";
@@ -70,7 +71,10 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   subprotocolFor(headers) {
     // Browsers let any page open a WebSocket, so the node itself must reject foreign pages.
     if (api.guard.pageAtPort(headers).type === "foreign") return null;
-    const offered = headers.get("sec-websocket-protocol")?.split(/\s*,\s*/);
+    const offered = headers
+      .get("sec-websocket-protocol")
+      ?.split(",")
+      .map((name) => name.trim());
     if (offered?.includes(guestSubprotocol)) return guestSubprotocol;
     // Credentials that a proxy or a browser adds would apply to HTTP requests, but not to messages.
     if (offered?.includes(pipelineSubprotocol))
@@ -122,6 +126,8 @@ class HranaWebSocket implements WebSocketListener {
   readonly #texts = new SocketTexts(() => this.#textMemory);
   /** Received bytes of the next message. */
   #incompleteBytes = 0;
+  /** Size of the messages that `#decoder` has yet to finish. */
+  #undecodedBytes = 0;
   /** Number of requests that run SQL, and the streams that wait for memory to run theirs. */
   #running = 0;
   readonly #blocked: (() => void)[] = [];
@@ -146,7 +152,11 @@ class HranaWebSocket implements WebSocketListener {
     this.#peer = peer;
     this.#backpressure = new Backpressure(peer, api.config.timers, () => this.#isClosed);
     this.#isProtobuf = peer.subprotocol === "hrana3-protobuf";
-    this.#decoder = new MessageDecoder(api, (json) => this.#read(json), this.#broken);
+    this.#decoder = new MessageDecoder(this.#isProtobuf, this.#pause, {
+      decoded: (message) => this.#decoded(message),
+      failed: this.#broken,
+      busy: (isBusy) => peer.pause?.(isBusy),
+    });
     // Clients that request no subprotocol speak version 1.
     this.#version = Number(/\d/.exec(peer.subprotocol)?.[0] ?? 1);
     this.#parameters = parameters;
@@ -166,15 +176,22 @@ class HranaWebSocket implements WebSocketListener {
     if (this.#isProtobuf === isText)
       this.#peer.close(closing.wrongKind, `messages must be ${this.#isProtobuf ? "binary" : "text"}`);
     else if (++this.#pending > pendingMax) this.#misused("too many pending requests");
-    else if (!this.#account()) return;
-    else if (isText) this.#read(bytes);
-    else if (!this.#decoder.decode(bytes, this.#database)) this.#misused("too many requests in progress");
+    else this.#decode(bytes);
   }
 
-  /** Reads a message in JSON. */
-  #read(json: Uint8Array): void {
-    if (this.#isClosed) return;
-    const message = readMessage(json);
+  #decode(bytes: Uint8Array): void {
+    const { length } = bytes;
+    this.#undecodedBytes += length;
+    if (!this.#account()) return;
+    void andThen(this.#decoder.decode(bytes), () => {
+      this.#undecodedBytes -= length;
+      this.#account();
+    });
+  }
+
+  readonly #pause: Pause = () => yieldToEvents(this.#api.config.timers);
+
+  #decoded(message: ClientMessage | null): void {
     const { type, request_id: id, request } = message ?? {};
     if (message === null) this.#peer.close(closing.unreadable, "the message can't be decoded");
     else if (type === "hello" && (this.#greeted === null || this.#version > 1)) this.#greet(message.jwt);
@@ -190,9 +207,10 @@ class HranaWebSocket implements WebSocketListener {
     return new Reservation(budget, this.#database);
   }
 
-  /** Reserves memory for the streams, the pending messages and the incomplete one. Closes the connection if there is none. */
+  /** Reserves memory for the streams, the pending messages and those not yet decoded. Closes the connection if there is none. */
   #account(): boolean {
-    const neededBytes = (this.#streams.size + this.#pending) * entryBytes + this.#incompleteBytes - unreservedBytes;
+    const messageBytes = this.#incompleteBytes + this.#undecodedBytes;
+    const neededBytes = (this.#streams.size + this.#pending) * entryBytes + messageBytes - unreservedBytes;
     const bytes = this.#isClosed ? 0 : Math.max(0, neededBytes);
     const fits = this.#memory.covers(bytes);
     if (fits) this.#memory.resize(bytes);
@@ -310,6 +328,7 @@ class HranaWebSocket implements WebSocketListener {
       if (known !== null || this.#streams.size === streamsMax) return null;
       const stream = new SocketStream(
         this.#run,
+        this.#pause,
         this.#isProtobuf ? protobufResultBytesMax : Math.max(this.#api.config.bodyBytesMax, responseBytesMax),
       );
       const open = { stream, waiting: [], isBusy: false, cursorId: null, cursorMemory: null };

@@ -14,6 +14,8 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
 );
 /** After this many plain bytes in a row, a string is scanned four bytes at a time. */
 const shortRunBytes = 64;
+/** Enough for a word of 64 letters that are all escaped. */
+const escapedWordBytesMax = 64 * 6;
 
 /** Thrown for input that is not valid JSON in UTF-8. */
 export class NotJson extends Error {
@@ -90,7 +92,7 @@ export class JsonScanner {
       return place;
     }
     const other = this.readString();
-    return other.isEscaped ? words.indexOf(textOf(utf8Of(other))) : -1;
+    return other.isEscaped && other.bytes.length <= escapedWordBytesMax ? words.indexOf(textOf(utf8Of(other))) : -1;
   }
 
   /** Consumes the colon after a member's name. */
@@ -117,10 +119,16 @@ export class JsonScanner {
     return textOf(this.bytes.subarray(start, this.at));
   }
 
-  /** Skips a value of any kind. Not recursive, so that deep nesting can't overflow the stack. */
+  /** Skips a value of any kind. */
   skipValue(): void {
-    /** Closing byte of each open bracket. */
-    const closing: number[] = [];
+    this.skipPart([], this.bytes.length + 1);
+  }
+
+  /**
+   * Skips a value, but stops between two tokens from `partEnd` on. `closing` then has the closing byte of each open bracket, and
+   * another call with it continues. Not recursive, so that deep nesting can't overflow the stack.
+   */
+  skipPart(closing: number[], partEnd: number): void {
     do {
       if (closing.at(-1) === closeObject) {
         this.#skipString();
@@ -138,7 +146,7 @@ export class JsonScanner {
         }
       } else this.readLiteral(kind);
       while (closing.length > 0 && !this.next(closing.at(-1) ?? 0)) closing.pop();
-    } while (closing.length > 0);
+    } while (closing.length > 0 && this.at < partEnd);
   }
 
   #take(byte: number): boolean {

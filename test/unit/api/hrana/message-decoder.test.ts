@@ -1,37 +1,45 @@
 import { expect, test } from "vitest";
+import type { ClientMessage } from "../../../../src/core/api/hrana/client-message.ts";
 import { MessageDecoder } from "../../../../src/core/api/hrana/message-decoder.ts";
-import { BodyMemoryLimit } from "../../../../src/core/api/http/body.ts";
-import { ports } from "../../../../src/runtime/node/ports.ts";
 import { messageOf } from "../../../support/protobuf-library.ts";
 
-const long = new Uint8Array(messageOf("ClientMsg").encode({ hello: { jwt: "a".repeat(100_000) } }));
+const formats = [
+  ["JSON", (jwt: string) => Buffer.from(JSON.stringify({ jwt, type: "hello" }))],
+  ["protobuf", (jwt: string) => messageOf("ClientMsg").encode({ hello: { jwt } })],
+] as const;
+const long = "a".repeat(200_000);
 
-function open(decoded: () => void): MessageDecoder {
-  const bodyMemory = new BodyMemoryLimit(1e6, ports.timers, 0);
-  const api = { config: { timers: ports.timers }, bodyMemory } as ConstructorParameters<typeof MessageDecoder>[0];
-  const failed = (error: unknown): never => {
-    throw error;
-  };
-  return new MessageDecoder(api, decoded, failed);
+/** Returns a decoder, and the list of its pauses and events. A message is listed by its token, unless that is too long. */
+function open(format: string): { readonly decoder: MessageDecoder; readonly events: string[] } {
+  const events: string[] = [];
+  const decoder = new MessageDecoder(format === "protobuf", async () => void events.push("pause"), {
+    decoded: (message: ClientMessage | null) => events.push(typeof message?.jwt === "string" ? message.jwt : "long"),
+    failed: (error) => events.push(String(error)),
+    busy: (isBusy) => events.push(isBusy ? "busy" : "free"),
+  });
+  return { decoder, events };
 }
 
-test("the protobuf decoder yields to the event loop between two long WebSocket messages", async () => {
-  let turns = 0;
-  const turnsBefore: number[] = [];
-  const others = setInterval(() => turns++, 0);
-  const decoder = open(() => turnsBefore.push(turns));
-  for (let sent = 0; sent < 3; sent++) expect(decoder.decode(long)).toBe(true);
-  await expect.poll(() => turnsBefore.length).toBe(3);
-  clearInterval(others);
-  expect(turnsBefore[2]).toBeGreaterThan(turnsBefore[0] ?? 0);
+test.each(formats)("a short WebSocket message in %s is decoded at once", (format, encode) => {
+  const { decoder, events } = open(format);
+  expect(decoder.decode(encode("short"))).toBeUndefined();
+  expect(events).toEqual(["short"]);
 });
 
-test("the protobuf decoder drops the pending messages of a disconnected client, and releases their memory", async () => {
-  let decoded = 0;
-  const decoder = open(() => decoded++);
-  for (let sent = 0; sent < 3; sent++) decoder.decode(long);
-  decoder.end();
-  // The dropped messages have released their memory.
-  await expect.poll(() => decoder.decode(new Uint8Array(999_999))).toBe(true);
-  expect(decoded).toBe(0);
+test.each(formats)("WebSocket messages in %s keep their order, and each long one yields", async (format, encode) => {
+  const { decoder, events } = open(format);
+  await Promise.all([long, "short", long].map((jwt) => decoder.decode(encode(jwt))));
+  expect(events.filter((event) => event !== "busy")).toEqual(["pause", "long", "short", "pause", "long", "free"]);
+  expect(events.indexOf("busy")).toBeLessThan(events.indexOf("long"));
 });
+
+test.each(formats)(
+  "the pending WebSocket messages in %s of a disconnected client are dropped",
+  async (format, encode) => {
+    const { decoder, events } = open(format);
+    const pending = [long, "short", long].map((jwt) => decoder.decode(encode(jwt)));
+    decoder.end();
+    await Promise.all(pending);
+    expect(events.toSorted()).toEqual(["busy", "free", "pause"]);
+  },
+);

@@ -122,6 +122,21 @@ describe("requests in protobuf", () => {
   });
 
   test.each([
+    ["unknown fields", [0x78, 0]],
+    ["repetitions of a field", [0x0a, 0]],
+  ])("the protobuf decoder pauses within %s, which add nothing to the JSON", async (_, field) => {
+    const filler = Buffer.alloc(mebibyte, Buffer.from(field));
+    const requests = [{ type: "close" }, { type: "get_autocommit" }];
+    const parts = requests.map((one) => jsonToProtobuf(pipelineRequest, { baton: "b", requests: [one] }));
+    const bytes = Buffer.concat(parts.flatMap((part) => [filler, part]));
+    let pauses = 0;
+    const json = await protobufToJsonInPieces(pipelineRequest, bytes, mebibyte, async () => void pauses++);
+    expect(json.ok && JSON.parse(new TextDecoder().decode(json.value))).toEqual({ baton: "b", requests });
+    // A million fields are read once to see which there are, and once for each of the two members.
+    expect(pauses).toBe(24);
+  });
+
+  test.each([
     ["a field length beyond the end of the message", [0x0a, 5, 0x61], "not a protobuf message"],
     ["an unterminated varint", Array.from({ length: 12 }, () => 0xff), "not a protobuf message"],
     ["a group field", [0x0b, 0x0c], "not a protobuf message"],

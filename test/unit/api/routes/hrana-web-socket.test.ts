@@ -38,6 +38,8 @@ class Client {
   closeReason: string | null = null;
   /** Size of the responses that the client has not read yet. */
   unsentBytes = 0;
+  /** Resolves once the node reads from the client again. */
+  resumed = Promise.resolve();
   readonly listener: WebSocketListener;
   #requests = 0;
 
@@ -54,7 +56,12 @@ class Client {
     };
     this.node = new FakeNode({ submit }, config);
     const unsentBytes = (): number => this.unsentBytes;
+    let resume = (): void => undefined;
     this.listener = this.node.app.webSockets.connected({
+      pause: (on) => {
+        if (on) ({ promise: this.resumed, resolve: resume } = Promise.withResolvers<void>());
+        else resume();
+      },
       terminate: () => undefined,
       url: `http://here:4001${path}`,
       remoteAddress: "127.0.0.1",
@@ -340,8 +347,9 @@ test("a long protobuf message on a Hrana WebSocket is still processed before the
     { requests: [{ stmt: { sql: "a".repeat(300_000) } }] },
     { requests: [{ stmt: { sql: "b" } }] },
   ]);
+  const responses = await executeIn(4, "a".repeat(5_000_000)).hears(5);
+  expect(responses.at(-1)).toMatchObject({ response_error: { request_id: 4, error: { code: "UNAVAILABLE" } } });
   expect(client.closedWith).toBeNull();
-  expect(executeIn(4, "a".repeat(5_000_000)).closedWith).toBe(1008);
 });
 
 test("a stopping node closes an idle Hrana WebSocket immediately, and a busy one after its transaction ends", async () => {
@@ -431,7 +439,7 @@ test("replaced stored SQL counts against the WebSocket's limit until the queued 
   const client = new Client([promise]).say({ type: "hello" }).ask(open, execute("slow"));
   const store = (number: number): Json => ({ type: "store_sql", sql_id: 1, sql: `${number}`.padEnd(250_000) });
   for (let number = 0; number < 30; number++)
-    client.ask(store(number), { type: "execute", stream_id: 7, stmt: { sql_id: 1 } });
+    await client.ask(store(number), { type: "execute", stream_id: 7, stmt: { sql_id: 1 } }).resumed;
   expect((await client.hears(32)).at(-1)).toMatchObject({ error: { code: "SQL_STORE_TOO_LARGE" } });
   resolve(ok("0.0.0"));
   await client.hears(63);
@@ -463,4 +471,10 @@ test("unauthenticated WebSocket clients can't use up the memory quota of the dat
     tenant.node.app.webSockets.connected({ terminate: () => undefined, ...peer, url: "http://here:4001/dev/acme/" });
   while (connect().receiving?.(100_000));
   expect([tenant.listener.receiving?.(500_000), tenant.closedWith]).toEqual([true, null]);
+});
+
+// A pattern that backtracks would take hours.
+test("a WebSocket's subprotocol is found after millions of spaces", () => {
+  const headers = new Headers({ "sec-websocket-protocol": `a${" ".repeat(4_000_000)}b , hrana2` });
+  expect(new FakeNode().app.webSockets.subprotocolFor(headers)).toBe("hrana2");
 });
