@@ -32,8 +32,9 @@ export const backup: ApiHandler = async (c) => {
   const { service, parameters, caller } = c.var;
   const { format, vacuum, tables, noleader, transferTimeoutMs: timeoutMs, redirect, compress } = parameters;
   if (vacuum && format !== "binary") return send(c, textError(400, "invalid backup format"));
-  const choice = choiceOf(parameters.requestOptions.query.options);
-  const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
+  const { options, waitMsMax } = parameters.requestOptions.query;
+  const call = { ...choiceOf(options), format, vacuum, tables, noleader, timeoutMs, waitMsMax, redirect };
+  const reply = await service.backup(call, caller);
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
   const sent = untilRevoked(compress ? gzip(reply.body) : reply.body, c.var);
   const { body, ended } = reported(sent, (reason) => c.var.config.notice(`a backup is incomplete: ${reason}`));
@@ -94,8 +95,8 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
   const { service, config, parameters, caller } = c.var;
   const { transferTimeoutMs: timeoutMs, redirect, timings, pretty } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const choice = choiceOf(parameters.requestOptions.load.options);
-  const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);
+  const { options, waitMsMax } = parameters.requestOptions.load;
+  const reply = await service.loadFile({ ...choiceOf(options), timeoutMs, waitMsMax, redirect }, body, caller);
   switch (reply.type) {
     case "done": {
       const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;

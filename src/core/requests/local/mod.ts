@@ -24,6 +24,7 @@ export {
   type LocalReply,
   type NotLeader,
   refusalReply,
+  turnTimeout,
   type UnknownOutcome,
   unsoundReply,
 } from "./refusal-reply.ts";
@@ -43,6 +44,7 @@ export {
   mustMove,
   needsSession,
   refusalMsMax,
+  refusalMsOf,
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";

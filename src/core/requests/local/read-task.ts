@@ -4,6 +4,15 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { ReadJob, ReadJobState } from "../../storage/threads/mod.ts";
 import type { RequestContext } from "./request-context.ts";
 import { Task } from "./task.ts";
+import { WaitClock } from "./wait-clock.ts";
+
+/** How long a read may wait for its turn. Without either limit, it waits as long as its client does. */
+export interface ReadWait {
+  /** See `ForwardCall`. */
+  readonly waitMsMax?: number | undefined;
+  /** Monotonic time after which a refusal would come too late for the node that has forwarded the read. */
+  readonly readByMs?: number | undefined;
+}
 
 /** A request that may run in the reader pool, which streams large results back in chunks. */
 export abstract class ReadTask extends Task implements ReadJob {
@@ -13,6 +22,7 @@ export abstract class ReadTask extends Task implements ReadJob {
   /** True while the request is in the reader pool, rather than with the node or the engine. */
   protected isReading = false;
   protected body: StreamBody | null = null;
+  #waitClock: WaitClock | null = null;
 
   constructor(host: RequestContext, connection: ConnectionInfo, database: string | undefined) {
     super(connection, database);
@@ -25,6 +35,18 @@ export abstract class ReadTask extends Task implements ReadJob {
   protected startRead(): void {
     this.isReading = true;
     this.host.pool.add(this);
+  }
+
+  /** Called at each periodic check. Returns whether the read is waiting, and may wait no longer. */
+  protected isOverdue(nowMs: number, isWaiting: boolean, limits: ReadWait): boolean {
+    const { waitMsMax = Number.POSITIVE_INFINITY, readByMs = Number.POSITIVE_INFINITY } = limits;
+    this.#waitClock ??= new WaitClock();
+    return this.#waitClock.hasRunOut(nowMs, isWaiting, waitMsMax) || (isWaiting && nowMs >= readByMs);
+  }
+
+  /** Whether the read waits for a reader thread or a stream slot. */
+  protected get isWaitingInPool(): boolean {
+    return this.isReading && this.host.pool.isWaiting(this);
   }
 
   /** Starts a streamed result. */

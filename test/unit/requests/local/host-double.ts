@@ -61,6 +61,7 @@ export class HostDouble implements RequestContext {
   isFull = false;
   #last = 0;
   readonly growthBytesMax = 0;
+  readonly writer = { busyMs: 0 };
   readonly time = new VirtualTime();
   readonly longWrites: LongWrites = new LongWrites(
     this,
@@ -70,6 +71,8 @@ export class HostDouble implements RequestContext {
   );
   readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
+    isWaiting: () => false,
+    withdraw: () => false,
     stop: () => {},
     credit: () => {},
     openSession: () => null,
