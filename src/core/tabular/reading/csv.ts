@@ -17,6 +17,17 @@ function placeOf(text: string, character: string, from: number): number {
   return at < 0 ? text.length : at;
 }
 
+/** Counts line ends without a string for each, of which one quoted value may have millions. */
+function lineEndsIn(text: string): number {
+  let count = 0;
+  for (let at = 0, previous = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === 0x0d || (code === 0x0a && previous !== 0x0d)) count++;
+    previous = code;
+  }
+  return count;
+}
+
 /** Reads the records of a text in order. It searches with `indexOf`, which takes half the time of a loop over the characters. */
 class RecordScanner<F extends Field> {
   readonly #text: string;
@@ -78,7 +89,7 @@ class RecordScanner<F extends Field> {
         if (this.#isEnd(end)) field = text.slice(start + 1, close);
         if (field !== null && close !== firstQuote) field = field.replaceAll('""', '"');
         if (field !== null && lineEnd < close) {
-          breaks += field.match(/\r\n?|\n/g)?.length ?? 0;
+          breaks += lineEndsIn(field);
           lineEnd = this.#lineEndFrom(end);
         }
       }
@@ -126,11 +137,16 @@ export function* csvLines<F extends Field = string>(
         `Line ${number} has more than ${lengthMax} characters. Is a quote in it never closed?`,
       );
     // Doubling keeps the work for a long record linear. Unlike `+`, `join` makes a flat string, which is faster to read.
-    for (const wanted = text.length * 2 + 16; text.length < wanted && !isRest; ) {
+    const parts = [text];
+    for (let wanted = text.length + 16; wanted > 0 && !isRest; ) {
       const piece = pieces.next();
       if (piece.done) isRest = true;
-      else text = [text, piece.value].join("");
+      else {
+        parts.push(piece.value);
+        wanted -= piece.value.length;
+      }
     }
+    text = parts.join("");
     // DOS ends a file with Ctrl+Z.
     if (isRest && text.endsWith("\x1a")) text = text.slice(0, -1);
     at = number === 1 ? (hint.exec(text)?.[0].length ?? 0) : 0;

@@ -47,7 +47,7 @@ export interface Sheet {
   readonly hasHead: boolean;
   /** Returns the warnings about the header, and about lines that are left out, such as a title or a sum. */
   remarks(): readonly string[];
-  /** Reads the file from its start. Yields null for a line without a row. */
+  /** Reads the file from its start. Yields null for a line without a row, and may do so within a long line. */
   rows(): Iterable<Line | null>;
 }
 

@@ -1,6 +1,7 @@
 /** Reads JSON objects, one on each line or in an array. */
 import { bytesOf, hexOf } from "../writing/mod.ts";
 import { textLines } from "./decoding.ts";
+import { MemberScanner } from "./json-members.ts";
 import { columnsMax, InvalidFileError, type Sheet, type TypedField } from "./lines.ts";
 import { typeOfNumber } from "./numbers.ts";
 import { Occurrences, Warnings } from "./warnings.ts";
@@ -18,40 +19,20 @@ function fieldOf(text: string, isLossless: boolean): TypedField {
   return { type: /^[[{]/.test(text) ? "TEXT" : typeOfNumber(text), text };
 }
 
-/** Splits a valid object into names and compact JSON texts, because `JSON.parse` rounds numbers and hides duplicate names. */
-function splitObject(text: string): readonly (readonly [name: string, json: string])[] {
-  const members: [string, string][] = [];
-  let [name, json, depth, from] = ["", "", 0, text.indexOf("{") + 1];
-  for (let at = from; depth >= 0; at++) {
-    const sign = text.charAt(at);
-    const isEnd = depth === 0 && ":,}".includes(sign);
-    if (sign === "{" || sign === "[") depth++;
-    if (sign === "}" || sign === "]") depth--;
-    if (!isEnd && sign !== '"' && sign > " ") continue;
-    json += text.slice(from, at);
-    if (sign === '"') {
-      for (from = at++; text[at] !== '"'; at++) if (text[at] === "\\") at++;
-      const string = text.slice(from, at + 1);
-      json += string.includes("\\") ? JSON.stringify(JSON.parse(string)) : string;
-    } else if (sign === ":") name = JSON.parse(json);
-    else if (isEnd && json !== "") members.push([name, json]);
-    if (isEnd) json = "";
-    from = at + 1;
-  }
-  return members;
-}
-
-function membersOf(text: string, number: number, isLossless: boolean): readonly (readonly [string, TypedField])[] {
+/** Returns a line's next member, "pause" within a long line, or null after the last. */
+function nextField(
+  members: MemberScanner,
+  number: number,
+  isLossless: boolean,
+): readonly [name: string, field: TypedField] | "pause" | null {
   try {
-    JSON.parse(text);
-    if (text.trimStart().startsWith("{"))
-      return splitObject(text).map(([name, json]) => [name, fieldOf(json, isLossless)]);
+    const member = members.next();
+    return member === null || member === "pause" ? member : [member[0], fieldOf(member[1], isLossless)];
   } catch {
-    // The runtimes' own messages differ.
+    throw new InvalidFileError(
+      `Line ${number} is not a JSON object. Expected a whole object on each line, or an array of objects.`,
+    );
   }
-  throw new InvalidFileError(
-    `Line ${number} is not a JSON object. Expected a whole object on each line, or an array of objects.`,
-  );
 }
 
 /** A comment, or the fence of a block of Markdown. */
@@ -117,7 +98,15 @@ export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthM
           continue;
         }
         const fields = heads.map(() => absent);
-        for (const [name, field] of membersOf(text, number, isLossless)) {
+        const members = new MemberScanner(text);
+        for (;;) {
+          const member = nextField(members, number, isLossless);
+          if (member === null) break;
+          if (member === "pause") {
+            yield null;
+            continue;
+          }
+          const [name, field] = member;
           const place = places.get(name) ?? heads.push(name.replaceAll("\0", "")) - 1;
           if (place >= columnsMax) throw new InvalidFileError(`Line ${number} makes more than ${columnsMax} columns.`);
           places.set(name, place);

@@ -142,14 +142,17 @@ function* openSheet(
 
 /** Returns whether a quoted value has the separators and line ends of whole rows, as it does between two stray quotes. */
 function swallowsRows(text: string, place: number, width: number, separator: Separator): boolean {
-  const counts = text.split(/\r\n?|\n/).map((line) => line.split(separator).length);
-  return (
-    counts.length > 1 &&
-    width > 1 &&
-    counts[0] === width - place &&
-    counts.slice(1, -1).every((count) => count === width || count === 1) &&
-    (counts.at(-1) ?? 0) > place
-  );
+  const separatorCode = separator.charCodeAt(0);
+  let [count, isFirstLine] = [1, true];
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === separatorCode) count++;
+    if (code !== 0x0a && code !== 0x0d) continue;
+    if (isFirstLine ? count !== width - place : count !== width && count !== 1) return false;
+    count = 1;
+    isFirstLine = false;
+  }
+  return !isFirstLine && width > 1 && count > place;
 }
 
 /** Reads a whole file to find its table, and yields its rows. `lengthMax` limits a line's characters. Throws an `InvalidFileError`. */

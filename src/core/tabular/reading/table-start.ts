@@ -84,9 +84,16 @@ function afterTitles(lines: readonly Texts[]): number {
   );
 }
 
+/** Returns the number of lines that a record takes. */
+function heightOf({ fields }: Line<string>): number {
+  let height = 1;
+  for (const text of fields) for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) height++;
+  return height;
+}
+
 /** Returns whether there is an empty line between two lines. */
 export const hasGap = (above: Line<string> | undefined, line: Line<string> | undefined): boolean =>
-  above !== undefined && line !== undefined && line.number > above.number + above.fields.join().split("\n").length;
+  above !== undefined && line !== undefined && line.number > above.number + heightOf(above);
 
 /** Returns whether the line at `at` is a header, and the lines from `start` up to it are a preamble. */
 function endsPreamble(sample: readonly Line<string>[], start: number, at: number): boolean {

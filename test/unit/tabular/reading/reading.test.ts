@@ -22,6 +22,13 @@ function imported(text: string, choices: Choices = {}): readonly string[] {
 const usual = ["id INTEGER PRIMARY KEY, name TEXT, price REAL", "(1,'Tea, green',1234.5),(2,'Cup',7)"];
 
 describe("a CSV file", () => {
+  // Copying the record for each piece would take an hour.
+  test("the CSV reader joins a record of millions of pieces", () => {
+    const pieces = Array<string>(2_000_000).fill("abcd");
+    const lengths = [...csvLines(pieces.values(), ",", 10_000_000)].map(({ fields }) => fields[0]?.length);
+    expect(lengths).toEqual([8_000_000]);
+  });
+
   test("the CSV reader returns the written fields and their line numbers, regardless of chunk boundaries", () => {
     const field = fc.string({ unit: fc.constantFrom(...'a ,;\t|"\r\nü') });
     const records = fc.array(fc.array(field, { minLength: 2 }), { minLength: 1 });
