@@ -101,11 +101,17 @@ export class ImportRequests {
   }
 
   #add(sql: string, span: Span | null): void {
+    // A statement that is far too long is refused before the time for encoding it is spent.
+    this.#take(sql.length);
     const part = encoder.encode((this.#parts.length === 0 ? "[" : ",") + JSON.stringify(sql));
-    this.#budget.take(part.length);
-    this.bytes += part.length;
+    this.#take(part.length - sql.length);
     this.#parts.push(part);
     this.#spans.push(span);
+  }
+
+  #take(bytes: number): void {
+    this.#budget.take(bytes);
+    this.bytes += bytes;
   }
 
   /** Forgets the statements that were added. */

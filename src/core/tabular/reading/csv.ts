@@ -87,7 +87,7 @@ class RecordScanner<F extends Field> {
         if (end > lastEnd) return null;
         // A quote with more text after it is a part of the value, as in `"Tea" for two`.
         if (this.#isEnd(end)) field = text.slice(start + 1, close);
-        if (field !== null && close !== firstQuote) field = field.replaceAll('""', '"');
+        if (field !== null && close !== firstQuote) field = field.split('""').join('"');
         if (field !== null && lineEnd < close) {
           breaks += lineEndsIn(field);
           lineEnd = this.#lineEndFrom(end);

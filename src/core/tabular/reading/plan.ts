@@ -2,7 +2,7 @@
 import { affinityOf, literal, quoted, unguarded } from "../writing/mod.ts";
 import { isMissing } from "./column-types.ts";
 import { dateIn } from "./dates.ts";
-import { type Field, InvalidFileError, type Line } from "./lines.ts";
+import { type Field, InvalidFileError, type Line, textIn } from "./lines.ts";
 import { isBlobText } from "./lossless.ts";
 import { type DecimalMark, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
@@ -123,6 +123,7 @@ interface RowsForm {
 }
 
 const statementLengthMax = 32_000;
+const longRowLength = 1_000_000;
 const needsEscape = /['\0]/;
 
 /** Appends a row to a list of `VALUES`. A plain text shares one piece of punctuation with each neighbor, which halves the concatenations. */
@@ -140,6 +141,28 @@ function withRow(values: string, { number, fields }: Line, { columns, mark }: Pl
   return sql + (wasText ? "')" : ")");
 }
 
+/** A row of an Excel file can repeat a shared text until it has hundreds of megabytes. */
+function isLong({ fields }: Line): boolean {
+  let length = 0;
+  for (const field of fields) length += textIn(field).length;
+  return length > longRowLength;
+}
+
+/** Like `withRow`, with a pause after each value. */
+function* withLongRow(
+  values: string,
+  row: Line,
+  { columns, mark }: Plan,
+  isNumbered: boolean,
+): Generator<null, string> {
+  let sql = isNumbered ? String(row.number) : "";
+  for (const column of columns) {
+    sql += (sql === "" ? "" : ",") + fieldSql(row.fields[column.place], column, mark);
+    yield null;
+  }
+  return `${values}${values === "" ? "" : ","}(${sql})`;
+}
+
 /** Yields all rows, and null now and then for a pause. */
 export function* rowsOf(plan: Plan, { isAlone, isNumbered = false }: RowsForm = {}): Generator<Rows | null> {
   let [values, firstLine, lastLine] = ["", 0, 0];
@@ -153,7 +176,7 @@ export function* rowsOf(plan: Plan, { isAlone, isNumbered = false }: RowsForm = 
       values = "";
     }
     if (values === "") firstLine = row.number;
-    values = withRow(values, row, plan, isNumbered);
+    values = isLong(row) ? yield* withLongRow(values, row, plan, isNumbered) : withRow(values, row, plan, isNumbered);
     lastLine = row.number;
   }
   if (values !== "") yield { values, firstLine, lastLine };

@@ -104,8 +104,13 @@ export function* sheetOf(
     return from < 0 ? last.length : from;
   }
 
+  const heads: string[] = [];
+  for (const text of hasHead ? first : []) {
+    heads.push(text.split(/\s+/).join(" ").split("\0").join("").trim());
+    yield;
+  }
   return {
-    heads: hasHead ? first.map((text) => text.replace(/\s+/g, " ").replaceAll("\0", "").trim()) : [],
+    heads,
     hasHead,
     remarks: () => [
       ...skipped.warning(`Left out: ${skippedText.slice(0, 200)}`, "line"),

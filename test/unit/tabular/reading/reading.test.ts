@@ -22,6 +22,19 @@ function imported(text: string, choices: Choices = {}): readonly string[] {
 const usual = ["id INTEGER PRIMARY KEY, name TEXT, price REAL", "(1,'Tea, green',1234.5),(2,'Cup',7)"];
 
 describe("a CSV file", () => {
+  test("a row of more than a million characters becomes SQL with a pause after each value", () => {
+    const long = "x".repeat(600_000);
+    const plan = { ...readingOf(Buffer.from(`a,b,c\ny,z,1\n${long},${long}',2\n`)), table: "t" };
+    const lines = [...plan.sheet.rows()].filter((row) => row !== null);
+    const steps = [...rowsOf({ ...plan, sheet: { ...plan.sheet, rows: () => lines } }, { isNumbered: true })];
+    expect(steps.map((rows) => rows?.values.replaceAll(long, "…"))).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      "(2,'y','z',1),(3,'…','…''',2)",
+    ]);
+  });
+
   // Copying the record for each piece would take an hour.
   test("the CSV reader joins a record of millions of pieces", () => {
     const pieces = Array<string>(2_000_000).fill("abcd");
