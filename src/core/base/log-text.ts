@@ -26,3 +26,13 @@ export const logFields = (fields: LogFields): string =>
   Object.entries(fields)
     .map(([name, value]) => (typeof value === "string" ? ` ${name}=${logWord(value)}` : ""))
     .join("");
+
+const two = (value: number): string => value.toString().padStart(2, "0");
+
+/** Returns `[module] YYYY/MM/DD HH:MM:SS message` in local time, as rqlite writes it, with one line break at its end. */
+export function logLine(nowMs: number, module: string, message: string): string {
+  const now = new Date(nowMs);
+  const day = `${now.getFullYear()}/${two(now.getMonth() + 1)}/${two(now.getDate())}`;
+  const time = `${two(now.getHours())}:${two(now.getMinutes())}:${two(now.getSeconds())}`;
+  return `[${module}] ${day} ${time} ${message.replaceAll("\n", " ")}\n`;
+}

@@ -51,7 +51,7 @@ export {
 } from "./garbage.ts";
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
-export { type LogFields, logFields, logPhrase, logQuoted, logWord, withoutSecrets } from "./log-text.ts";
+export { type LogFields, logFields, logLine, logPhrase, logQuoted, logWord, withoutSecrets } from "./log-text.ts";
 export { type MemoryPlan, type MemorySizes, memoryShare, memorySizes, planMemory } from "./memory-plan.ts";
 export { nearest } from "./nearest.ts";
 export { isOutboundAddress, outboundAddress } from "./outbound-address.ts";

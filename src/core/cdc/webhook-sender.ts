@@ -5,6 +5,7 @@ import {
   type HttpClient,
   LinkHistory,
   type Logger,
+  type Process,
   readResponse,
   type Timers,
   type TransferWatch,
@@ -18,8 +19,7 @@ export interface WebhookPorts {
   readonly timers: Timers;
   readonly httpClient: HttpClient;
   readonly log: Logger;
-  /** Writes to standard output. Returns false if its reader has gone. */
-  writeOut(text: string): boolean;
+  readonly sendOut: Process["sendOut"];
 }
 
 /** Counters of `/debug/vars` that the webhook increments. */
@@ -92,7 +92,7 @@ export class WebhookSender {
   async #attempt(body: Uint8Array<ArrayBuffer>, ending: AbortSignal, isLast: boolean): Promise<string | null> {
     const endpoint = this.#endpoint;
     if (endpoint.type === "stdout")
-      return this.#ports.writeOut(`${new TextDecoder().decode(body)}\n`)
+      return (await this.#ports.sendOut(`${new TextDecoder().decode(body)}\n`, ending))
         ? null
         : "the standard output is not being read";
     const { url, authorization, tls } = endpoint;

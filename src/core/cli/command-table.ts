@@ -15,7 +15,7 @@ async function runRepair(ports: RuntimePorts, args: readonly string[]): Promise<
   const config = readNodeConfig(ports, args, log, await commandHelp("repair", commands.repair));
   if (typeof config === "number") return config;
   if (config.join.length === 0) {
-    system.writeError("fatal: repair needs -join: this node must first be removed from its cluster\n");
+    system.writeLog("fatal: repair needs -join: this node must first be removed from its cluster\n");
     return 1;
   }
   const repaired = await repairNode(ports, config, log, stopSignal(ports, log));

@@ -1,9 +1,7 @@
-import { withoutSecrets } from "../base/mod.ts";
+import { logLine, withoutSecrets } from "../base/mod.ts";
 import type { Clock, Logger, Process } from "../ports/mod.ts";
 
-const two = (value: number): string => value.toString().padStart(2, "0");
-
-/** Writes log lines to stderr, in local time: `[module] YYYY/MM/DD HH:MM:SS message`, as rqlite does. */
+/** Writes log lines to stderr, without their secrets. */
 export class LineLog implements Logger {
   readonly #system: Process;
   readonly #clock: Clock;
@@ -14,9 +12,6 @@ export class LineLog implements Logger {
   }
 
   log(module: string, message: string): void {
-    const now = new Date(this.#clock.nowMs());
-    const day = `${now.getFullYear()}/${two(now.getMonth() + 1)}/${two(now.getDate())}`;
-    const time = `${two(now.getHours())}:${two(now.getMinutes())}:${two(now.getSeconds())}`;
-    this.#system.writeError(`[${module}] ${day} ${time} ${withoutSecrets(message).replaceAll("\n", " ")}\n`);
+    this.#system.writeLog(logLine(this.#clock.nowMs(), module, withoutSecrets(message)));
   }
 }

@@ -24,7 +24,7 @@ export function readNodeConfig(
   if (commandLine.type === "run") return commandLine.config;
   if (commandLine.logged) log.log(program, commandLine.error);
   else if (commandLine.isHelp) system.writeOut(help ?? commandLine.error);
-  else system.writeError(commandLine.error);
+  else system.writeLog(commandLine.error);
   return commandLine.code;
 }
 

@@ -1,11 +1,11 @@
-import { build } from "../base/mod.ts";
+import { build, isError } from "../base/mod.ts";
 import { readAheadWarning, shownCommand } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { type NodeSizes, RestartingNode } from "../server/mod.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
 
-/** The program writes nothing else to stdout, because logs go to stderr, as rqlite's do. */
+/** Apart from a webhook's changes, a node writes nothing else to stdout, because logs go to stderr, as rqlite's do. */
 const banner = String.raw`
                     _ _ _
    __ _ _   _  ___ | (_) |_ ___
@@ -25,7 +25,12 @@ export async function runNode(ports: RuntimePorts, args: readonly string[], size
   if (typeof config === "number") return config;
   // Before the first output: a script that has read it may send a signal.
   const stopping = stopSignal(ports, log);
-  system.writeOut(banner);
+  // The runtime's own report would overtake the waiting lines, and block or get lost if stderr is full.
+  system.onUncaught((error) => {
+    log.log(main, `fatal: uncaught ${(isError(error) && error.stack) || String(error)}`);
+    system.exit(1);
+  });
+  void system.sendOut(banner);
   log.log(main, `${main} starting, version ${build.version}, SQLite ${build.sqliteVersion}, commit ${build.commit}`);
   log.log(main, `${system.runtime}, target architecture is ${system.arch}, operating system target is ${system.os}`);
   log.log(main, `launch command: ${shownCommand(system).join(" ")}`);

@@ -85,11 +85,11 @@ export async function runQuolite(ports: RuntimePorts, sizes?: NodeSizes): Promis
   const { process: system, files } = ports;
   const chosen = chooseCommand(system.program, system.commandLine, (path) => files.exists(path));
   if (!chosen.ok) {
-    system.writeError(`fatal: ${chosen.error}\n`);
+    system.writeLog(`fatal: ${chosen.error}\n`);
     return system.exit(1);
   }
   const { name, args } = chosen.value;
   const hint = name === null && system.program === "quolite" ? directoryHint(args) : null;
-  if (hint !== null) system.writeError(`${hint}\n`);
+  if (hint !== null) system.writeLog(`${hint}\n`);
   system.exit(await (name === null ? runNode(ports, args, sizes) : commands[name].run(ports, args)));
 }

@@ -62,7 +62,7 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, dirs: 
 const warnOn =
   ({ process: system }: RuntimePorts) =>
   (text: string): void =>
-    system.writeError(`${text}\n`);
+    system.writeLog(`${text}\n`);
 
 const isRemote = (options: OpenOptions | Remote): options is Remote => Object(options).url !== undefined;
 

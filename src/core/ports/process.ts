@@ -64,16 +64,27 @@ export interface Process {
    */
   lockName(name: string): Promise<(() => void) | null>;
   /**
-   * Writes to stdout synchronously, so that nothing is lost if the process exits right afterwards. Blocks on a slow reader, and returns
-   * false if the reader is gone.
+   * Writes a command's output to stdout synchronously, so that nothing is lost if the process exits right afterwards. Blocks on a slow
+   * reader, so a node must not use it. Returns false if the reader is gone.
    */
   writeOut(text: string): boolean;
   /** Does the same for stderr, and drops the text if the reader is gone. */
   writeError(text: string): void;
+  /** Writes to stdout without blocking. Resolves to true once the text is out, and to false if the reader is gone or `signal` aborts. */
+  sendOut(text: string, signal?: AbortSignal): Promise<boolean>;
+  /**
+   * Writes a line, with its line break, to stderr without blocking. Lines wait for a slow reader within a bound, and an exit waits for
+   * a reader that keeps reading.
+   */
+  writeLog(line: string): void;
+  /** Returns how many lines of `writeLog` were dropped. */
+  droppedLogLines(): number;
   /** Whether stderr is a terminal. */
   hasErrorTerminal(): boolean;
   /** Sets the receiver of the signals that request a clean stop, or of Windows' equivalents. It may be called several times. */
   onSignal(receive: (signal: "SIGINT" | "SIGTERM") => void): void;
+  /** Sets the receiver of the main thread's uncaught errors and unhandled rejections, which must exit. */
+  onUncaught(receive: (error: unknown) => void): void;
   memory(): { readonly residentBytes: number; readonly heapUsedBytes: number; readonly heapTotalBytes: number };
   /** Returns the memory of each thread of the process, without waiting for any of them. */
   threadUsage(): readonly ThreadUsage[];

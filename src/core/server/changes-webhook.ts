@@ -100,7 +100,7 @@ export class ChangesWebhook {
       confirmLeadership: async () => (await local.readIndex(null, ownCaller)).type === "index",
       onLeaderChange: (changed: () => void) => cluster.watch(changed),
     };
-    const ports = { clock, timers, httpClient, log: this.#log, writeOut: (text: string) => system.writeOut(text) };
+    const ports = { clock, timers, httpClient, log: this.#log, sendOut: system.sendOut };
     const webhook = new Webhook(this.#plan, node, ports, this.#counters);
     this.#webhook = webhook;
     webhook.start();

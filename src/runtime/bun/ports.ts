@@ -5,6 +5,7 @@ import { createPorts, type Ports } from "../shared/ports.ts";
 import { files } from "./files.ts";
 import { tcp } from "./net.ts";
 import { isCompiled } from "./small-memory.ts";
+import { streamWriter } from "./stream-writer.ts";
 import { collect, threadsOf } from "./workers.ts";
 
 export const ports: Ports = createPorts({
@@ -14,6 +15,7 @@ export const ports: Ports = createPorts({
     runtimeBytes: 0,
     executable: isCompiled ? process.execPath : (process.argv[1] ?? Bun.main),
     ...(isCompiled && { program: programNamed(process.argv0) }),
+    streamWriter,
     wasmFile: () => wasmFile,
   },
   sockets: { tcp },

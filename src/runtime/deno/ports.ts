@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { programNamed } from "../../core/ports/mod.ts";
 import { createPorts, type Ports } from "../shared/ports.ts";
 import { bindSocket, sockets } from "./sockets.ts";
+import { streamWriter } from "./stream-writer.ts";
 import { threadsOf } from "./workers.ts";
 
 const isCheckout = import.meta.url.endsWith(".ts");
@@ -21,6 +22,7 @@ export const ports: Ports = createPorts({
     // Deno panics if it starts a thread while no descriptor is free.
     mayLackFiles: true,
     bindSocket,
+    streamWriter,
     wasmFile: () =>
       isCheckout
         ? new URL(import.meta.resolve("@sqlite.org/sqlite-wasm/sqlite3.wasm"))

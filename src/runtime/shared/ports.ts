@@ -17,6 +17,9 @@ import { createProcess, type ProcessQuirks } from "./process.ts";
 import type { SocketQuirks } from "./sockets.ts";
 import { type Collector, createWorkers, type RuntimeWorkers, type StartThread, useCollector } from "./threads.ts";
 
+export type { StreamWriter } from "./standard-streams.ts";
+export { descriptorWriter, isTerminal, libcWriter, reopen } from "./stream-writers.ts";
+
 /** Where a runtime differs from the others. Each runtime explains its quirks where it defines them. */
 export interface Quirks {
   /** The URL of a module in the same directory as the entry points `worker` and `serving`. */

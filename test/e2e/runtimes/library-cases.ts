@@ -36,7 +36,16 @@ function countedPorts(ports: RuntimePorts): { readonly counted: RuntimePorts; le
   const refuse = (): never => assert.fail("the process belongs to the program");
   const counted: RuntimePorts = {
     ...ports,
-    process: { ...ports.process, onSignal: refuse, exit: refuse, writeOut: refuse, writeError: refuse },
+    process: {
+      ...ports.process,
+      onSignal: refuse,
+      onUncaught: refuse,
+      exit: refuse,
+      writeOut: refuse,
+      writeError: refuse,
+      sendOut: refuse,
+      writeLog: refuse,
+    },
     timers: {
       ...ports.timers,
       after(delayMs, run) {

@@ -33,6 +33,9 @@ async function run(...commandLine: string[]) {
       body: response.body ?? new Blob([]).stream(),
     };
   };
+  const writeError = (text: string): void => {
+    result.error += text;
+  };
   const process: Process = {
     ...ports.process,
     program: "quolite",
@@ -43,9 +46,8 @@ async function run(...commandLine: string[]) {
       result.out += text;
       return true;
     },
-    writeError(text) {
-      result.error += text;
-    },
+    writeError,
+    writeLog: writeError,
     exit(code) {
       result.code = code;
       throw new Error("exited");

@@ -258,11 +258,16 @@ export class SimulatedProcess {
       lockName: async () => () => undefined,
       lockInode: async () => () => undefined,
       lockFile: () => ({ ok: true, value: () => undefined }),
-      writeOut: () => {
+      writeOut: () => true,
+      sendOut: async () => {
         if (this.#signals.length === 0) this.#sim.fail(new Error("it speaks before it can be told to stop"));
         return true;
       },
       writeError: say,
+      writeLog: say,
+      droppedLogLines: () => 0,
+      // The simulator itself reports what a thread throws.
+      onUncaught: () => undefined,
       hasErrorTerminal: () => false,
       onSignal: (receive) => {
         this.#signals.push(receive);

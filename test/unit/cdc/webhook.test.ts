@@ -70,7 +70,7 @@ class Cluster {
       timers: this.time,
       httpClient: { request: (request: HttpClientRequest, signal: AbortSignal) => this.#request(request, signal) },
       log: { log: (_: string, text: string) => this.logged.push(text) },
-      writeOut: (text: string) => this.received.push(JSON.parse(text)) > 0,
+      sendOut: async (text: string) => this.received.push(JSON.parse(text)) > 0,
     };
     const webhook = new Webhook(plan.value, node, ports, this.counters);
     webhook.start();

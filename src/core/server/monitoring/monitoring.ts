@@ -47,7 +47,7 @@ export class LoopLag {
   }
 }
 
-/** Registers CPU time and memory under the standard Prometheus names. `startedMs` is Unix time. */
+/** Registers the metrics of the process, under the standard Prometheus names where there are any. `startedMs` is Unix time. */
 function addProcessGauges(registry: Registry, system: Process, startedMs: number): void {
   const { version } = build;
   registry.gauge("quolite_build_info", "Version and runtime, as labels; always 1", () => [
@@ -64,6 +64,11 @@ function addProcessGauges(registry: Registry, system: Process, startedMs: number
     "quolite_heap_bytes",
     "JavaScript heap in use on the main thread",
     () => system.memory().heapUsedBytes,
+  );
+  registry.counter(
+    "quolite_stderr_dropped_lines_total",
+    "Log lines that were dropped because standard error did not accept them",
+    () => system.droppedLogLines(),
   );
 }
 
