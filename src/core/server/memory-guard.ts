@@ -1,4 +1,4 @@
-import { garbage, isPromise, parseGoDuration, protocolTexts } from "../base/mod.ts";
+import { garbage, isPromise, protocolTexts } from "../base/mod.ts";
 import {
   type AcceptGuest,
   type Clock,
@@ -56,12 +56,6 @@ const refusal: HttpResponse = Object.freeze({
   body: "not enough memory for more requests\n",
 });
 
-/** Returns how long a request may wait, which its `timeout` can shorten. The API reports an invalid one later. */
-function waitMsOf(url: string): number {
-  const timeout = parseGoDuration(/[?&]timeout=([^&]*)/.exec(url)?.[1] ?? "");
-  return timeout.ok && timeout.value > 0n ? Math.min(waitMsMax, Number(timeout.value) / 1e6) : waitMsMax;
-}
-
 interface WaitingRequest {
   readonly endMs: number;
   readonly credentials: string | null;
@@ -111,7 +105,7 @@ export class MemoryGuard {
       fetch: (request, connection) => {
         const take = (): Response | Promise<Response> => this.#count(app.fetch(request, connection));
         if (this.#isNext(request)) return take();
-        return this.#mayWait(request) ? this.#wait(take, request) : responseOf(refusal);
+        return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
       },
       fastPath: (request, connection) => {
         // A request that was handed over comes here a second time, as a standard `Request`, on its way to `fetch`.
@@ -231,10 +225,9 @@ export class MemoryGuard {
     return this.#waiting.length + arriving < countMax && Number(length) <= shortBytesMax;
   }
 
-  #wait(take: WaitingRequest["take"], { url, headers }: Pick<HttpRequest, "url" | "headers">): Promise<Response> {
-    const endMs = this.#ports.clock.monotonicMs() + waitMsOf(url);
+  #wait(take: WaitingRequest["take"], credentials: string | null): Promise<Response> {
     return new Promise((answer) => {
-      this.#waiting.push({ endMs, credentials: headers.get("authorization"), take, answer });
+      this.#waiting.push({ endMs: this.#ports.clock.monotonicMs() + waitMsMax, credentials, take, answer });
       this.#checkSoon();
     });
   }
@@ -256,18 +249,15 @@ export class MemoryGuard {
   }
 
   /**
-   * Starts a waiting request if there is memory, or refuses one that has timed out. Returns false if it did neither. Users take
+   * Starts a waiting request if there is memory, or refuses the oldest if it has timed out. Returns false if it did neither. Users take
    * turns, so that one with many slow requests does not starve the others.
    */
   #settleFirst(): boolean {
     const [first] = this.#waiting;
     if (first === undefined) return false;
     const mayTake = this.#mayTake();
-    const nowMs = this.#ports.clock.monotonicMs();
-    const next = mayTake
-      ? (this.#waiting.find(({ credentials }) => credentials !== this.#lastCredentials) ?? first)
-      : this.#waiting.find(({ endMs }) => nowMs >= endMs);
-    if (next === undefined) return false;
+    if (!mayTake && this.#ports.clock.monotonicMs() < first.endMs) return false;
+    const next = (mayTake && this.#waiting.find(({ credentials }) => credentials !== this.#lastCredentials)) || first;
     this.#waiting.splice(this.#waiting.indexOf(next), 1);
     if (mayTake) this.#lastCredentials = next.credentials;
     next.answer(mayTake ? next.take() : responseOf(refusal));

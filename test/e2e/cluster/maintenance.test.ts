@@ -212,12 +212,12 @@ test.for(firstInCi([3, 1]))(
   },
 );
 
-test("without -raft-apply-timeout, a write sent to the leader waits until its own timeout, if it has one", async () => {
+test("?timeout limits only forwarding, so a write sent to the leader can wait longer", async () => {
   const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "0"])).leader();
   await write(node, table);
   const release = await occupy(node);
-  const answer = execute(node, [insert]);
-  expect((await execute(node, [insert], "?timeout=500ms")).text).toContain("timed out enqueuing operation");
+  const answer = execute(node, [insert], "?timeout=100ms");
+  await later(700);
   release();
   expect((await answer).text).toContain(`"rows_affected":1`);
 });

@@ -96,20 +96,6 @@ test("requests that have finished waiting for memory free their slots in the wai
   }
 });
 
-test("a request waits for memory only until its timeout, although an earlier one waits on", async () => {
-  use(900);
-  send();
-  const statuses: Record<string, number> = {};
-  for (const query of ["db_timeout=1s", "timeout=0", "q=1&timeout=1s"])
-    void Promise.resolve(app.fetch(new Request(`${request.url}?${query}`), connection)).then(({ status }) => {
-      statuses[query] = status;
-    });
-  await time.pass(900);
-  expect(statuses).toEqual({});
-  await time.pass(200);
-  expect(statuses).toEqual({ "q=1&timeout=1s": 503 });
-});
-
 test("the memory guard collects garbage before it rejects a request", () => {
   use(900);
   garbageKb = 200;

@@ -148,9 +148,7 @@ export class ImportRequests {
     const { service, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
-    // A cleanup that gave up would leave the staging tables behind.
-    const options = isCleanup ? { ...this.#options(true), waitMsMax: undefined } : this.#options(true);
-    const end = await new OwnSql(service, caller).execute(sql, withKey(options, idempotencyKey));
+    const end = await new OwnSql(service, caller).execute(sql, withKey(this.#options(true), idempotencyKey));
     if (end.ok && end.value.replayed !== null) throw new ImportAbort(replayed(jsonResponse(end.value.replayed)));
     if (end.ok) return null;
     if (end.error.type !== "statement") throw this.#errorOf(end.error);

@@ -95,8 +95,8 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
   const { service, config, parameters, caller } = c.var;
   const { transferTimeoutMs: timeoutMs, redirect, timings, pretty } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const { options, waitMsMax } = parameters.requestOptions.load;
-  const reply = await service.loadFile({ ...choiceOf(options), timeoutMs, waitMsMax, redirect }, body, caller);
+  const choice = choiceOf(parameters.requestOptions.load.options);
+  const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);
   switch (reply.type) {
     case "done": {
       const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;

@@ -54,8 +54,8 @@ async function serve(
 ): Promise<ApiResponse> {
   const { service, parameters, caller } = context;
   if (parameters.baton !== null || parameters.queue) return textError(400, "tx and queue can't be used with leases");
-  const { options, timeoutMs, waitMsMax } = parameters.requestOptions.execute;
-  const reply = await service.lease({ request, idempotencyKey, timeoutMs, waitMsMax, ...choiceOf(options) }, caller);
+  const { options, timeoutMs } = parameters.requestOptions.execute;
+  const reply = await service.lease({ request, idempotencyKey, timeoutMs, ...choiceOf(options) }, caller);
   const json = (status: 200 | 201 | 409, value: object) => ({ ...jsonResponse(JSON.stringify(value)), status });
   if (reply.type === "done") return json(request.type === "grant" ? 201 : 200, { id: reply.id, ttl_ms: reply.ttlMs });
   // The other lease's ID is left out, so that a script which ignores the status can't mistake it for its own.

@@ -39,8 +39,7 @@ export const dropToken: ApiHandler = (c) => {
 
 async function serve(c: ApiContext, call: TokenCall, warning?: string): Promise<Response> {
   const { service, parameters, caller } = c.var;
-  const { waitMsMax } = parameters.requestOptions.execute;
-  const reply = await service.tokens({ ...call, waitMsMax }, caller);
+  const reply = await service.tokens(call, caller);
   if (reply.type !== "done") return refuse(c, reply);
   const text = JSON.stringify({ ...reply.value, warning }, null, parameters.pretty ? 4 : 0);
   return c.body(text, call.type === "create" ? 201 : 200, { "Cache-Control": "no-store" });

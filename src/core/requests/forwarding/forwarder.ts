@@ -73,12 +73,9 @@ export class Forwarder {
   async loadFile(call: LoadCall, file: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
     const body = new RetryableBody(file);
     const sent = { name: "load", args: nameOf(call), authorization: caller.authorization } as const;
-    const { authorization, remoteAddress } = caller;
-    const isClosed: Caller["isClosed"] = (...how) => caller.isClosed(...how);
-    const limited = { authorization, remoteAddress, isClosed, waitMsMax: call.waitMsMax };
     const operation: LeaderOperation<LoadFileReply> = {
       here: async () => {
-        const end = await this.#local.loads.load(body.open(), limited, call.database);
+        const end = await this.#local.loads.load(body.open(), caller, call.database);
         const isNotLeader = end.type === "refused" && end.reason === "no-leader";
         return isNotLeader && !body.isRead ? notLeader : { type: "done", value: this.#loadReply(end) };
       },

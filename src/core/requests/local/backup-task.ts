@@ -83,7 +83,7 @@ export class BackupTask extends ReadTask {
   }
 
   override checkTime(nowMs: number): void {
-    if (this.isOverdue(nowMs, this.isWaitingInPool, this.#wait) && this.host.pool.withdraw(this)) {
+    if (this.withdrawIfOverdue(nowMs, this.#wait)) {
       this.#reply.resolve(turnTimeout);
       this.host.end(this);
       return;

@@ -1,10 +1,10 @@
 import { present } from "../../base/mod.ts";
-import type { ConnectionInfo, RuntimePorts, Timers } from "../../ports/mod.ts";
+import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
 import type { KeyGate } from "./deduplication-hooks.ts";
 import { type LoadCaller, NamedLoads, type StatementRunner } from "./named-loads.ts";
 import type { RequestContext } from "./request-context.ts";
-import { type HeldUpload, loadTimeout, type UploadOutcome, UploadTask } from "./upload-task.ts";
+import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
 
 /** The part of named database management that loads depend on. */
 interface DatabaseDuties {
@@ -20,21 +20,14 @@ interface DatabaseDuties {
 export class FileLoads {
   readonly #host: RequestContext;
   readonly #keys: KeyGate;
-  readonly #timers: Timers;
   readonly named: NamedLoads;
   /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
 
-  constructor(
-    host: RequestContext,
-    local: StatementRunner,
-    keys: KeyGate,
-    ports: Pick<RuntimePorts, "timers" | "entropy">,
-  ) {
-    this.#timers = ports.timers;
+  constructor(host: RequestContext, local: StatementRunner, keys: KeyGate, entropy: Entropy) {
     this.#host = host;
     this.#keys = keys;
-    this.named = new NamedLoads(local, this, host.writeLock, ports.entropy);
+    this.named = new NamedLoads(local, this, host.writeLock, entropy);
   }
 
   /** Replaces one named database, or all databases if none is named. Only the leader can. */
@@ -54,21 +47,19 @@ export class FileLoads {
   }
 
   /** Replaces all databases with a verified file. If it contains named databases, all members must support them first. */
-  async install(held: HeldUpload, caller?: LoadCaller): Promise<UploadOutcome> {
-    const end = await this.afterWrites(() => this.#replaceAll(held, caller?.waitMsMax), caller);
-    if (end === loadTimeout) held.drop();
-    return end;
+  install(held: HeldUpload, caller?: LoadCaller): Promise<UploadOutcome> {
+    return this.afterWrites(() => this.#replaceAll(held), caller);
   }
 
-  async #replaceAll(held: HeldUpload, waitMsMax?: number): Promise<UploadOutcome> {
-    if (!held.hasDatabases) return held.install(waitMsMax).finally(() => this.databases?.replaced());
+  async #replaceAll(held: HeldUpload): Promise<UploadOutcome> {
+    if (!held.hasDatabases) return held.install().finally(() => this.databases?.replaced());
     const databases = present(this.databases, "the node has all its parts");
     const refusal = await databases.use();
     if (refusal !== null) {
       held.drop();
       return refusal.type === "text" ? refusal : { type: "refused", reason: "no-leader" };
     }
-    const end = await held.install(waitMsMax);
+    const end = await held.install();
     databases.sweep();
     databases.replaced();
     return end;
@@ -83,21 +74,10 @@ export class FileLoads {
     const endLoad = this.#keys.loads.begin(database);
     const provisionalWrites = this.#keys.provisionalWrites(database);
     const longWrites = Promise.withResolvers<void>();
-    const turn = this.#host.longWrites.after(database, () => longWrites.resolve());
-    if (turn.isWaiting || provisionalWrites.length > 0) caller?.onWait?.();
-    if (await this.isInTime(Promise.all([longWrites.promise, ...provisionalWrites]), caller))
-      return install().finally(endLoad);
-    turn.leave();
-    endLoad();
-    return loadTimeout;
-  }
-
-  /** Waits for a load's turn. Returns false if its `timeout` expires first. */
-  isInTime(turn: Promise<unknown>, caller?: LoadCaller): Promise<boolean> {
-    const { promise, resolve } = Promise.withResolvers<boolean>();
-    const waitMsMax = caller?.waitMsMax;
-    const cancelTimer = waitMsMax === undefined ? undefined : this.#timers.after(waitMsMax, () => resolve(false));
-    return Promise.race([promise, turn.then(() => true)]).finally(cancelTimer);
+    const { isWaiting } = this.#host.longWrites.after(database, () => longWrites.resolve());
+    if (isWaiting || provisionalWrites.length > 0) caller?.onWait?.();
+    await Promise.all([longWrites.promise, ...provisionalWrites]);
+    return install().finally(endLoad);
   }
 
   /** Receives and verifies a database file, and holds it until `install` or `drop`. */

@@ -4,11 +4,10 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { ReadJob, ReadJobState } from "../../storage/threads/mod.ts";
 import type { RequestContext } from "./request-context.ts";
 import { Task } from "./task.ts";
-import { WaitClock } from "./wait-clock.ts";
 
 /** How long a read may wait for its turn. Without either limit, it waits as long as its client does. */
 export interface ReadWait {
-  /** See `ForwardCall`. */
+  /** See `RequestOptions`. */
   readonly waitMsMax?: number | undefined;
   /** Monotonic time after which a refusal would come too late for the node that has forwarded the read. */
   readonly readByMs?: number | undefined;
@@ -22,7 +21,9 @@ export abstract class ReadTask extends Task implements ReadJob {
   /** True while the request is in the reader pool, rather than with the node or the engine. */
   protected isReading = false;
   protected body: StreamBody | null = null;
-  #waitClock: WaitClock | null = null;
+  #waitedMs = 0;
+  /** Time of the previous check, or null unless that found the read waiting for its turn. */
+  #seenWaitingMs: number | null = null;
 
   constructor(host: RequestContext, connection: ConnectionInfo, database: string | undefined) {
     super(connection, database);
@@ -37,16 +38,21 @@ export abstract class ReadTask extends Task implements ReadJob {
     this.host.pool.add(this);
   }
 
-  /** Called at each periodic check. Returns whether the read is waiting, and may wait no longer. */
-  protected isOverdue(nowMs: number, isWaiting: boolean, limits: ReadWait): boolean {
+  /**
+   * Takes the read out of the pool if it may wait no longer, and returns whether it did. Called at each periodic check. The time in which
+   * the read runs doesn't count, because `db_timeout` limits that. An interval counts only if the checks at both of its ends find the read
+   * waiting, so that even a tiny `timeout` survives the ordinary hand-over between threads.
+   */
+  protected withdrawIfOverdue(nowMs: number, limits: ReadWait): boolean {
     const { waitMsMax = Number.POSITIVE_INFINITY, readByMs = Number.POSITIVE_INFINITY } = limits;
-    this.#waitClock ??= new WaitClock();
-    return this.#waitClock.hasRunOut(nowMs, isWaiting, waitMsMax) || (isWaiting && nowMs >= readByMs);
-  }
-
-  /** Whether the read waits for a reader thread or a stream slot. */
-  protected get isWaitingInPool(): boolean {
-    return this.isReading && this.host.pool.isWaiting(this);
+    const { pool } = this.host;
+    if (!this.isReading || !pool.isWaiting(this)) {
+      this.#seenWaitingMs = null;
+      return false;
+    }
+    this.#waitedMs += nowMs - (this.#seenWaitingMs ?? nowMs);
+    this.#seenWaitingMs = nowMs;
+    return (this.#waitedMs >= waitMsMax || nowMs >= readByMs) && pool.withdraw(this);
   }
 
   /** Starts a streamed result. */

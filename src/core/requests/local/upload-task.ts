@@ -17,7 +17,6 @@ import { lossTexts } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { NodeReply } from "./task.ts";
 import { Task } from "./task.ts";
-import { WaitClock } from "./wait-clock.ts";
 
 export type UploadOutcome =
   /** `warning` is a message for the uploader, or null. */
@@ -30,9 +29,6 @@ export type UploadOutcome =
   | TextReply
   | ErrorReply;
 
-/** The end of a load whose `timeout` has expired before its turn came. */
-export const loadTimeout: UploadOutcome = { type: "refused", reason: "enqueue-timeout" };
-
 /** A verified database file that is not in the log yet. */
 export interface HeldUpload {
   readonly type: "held";
@@ -42,8 +38,8 @@ export interface HeldUpload {
   /** Set before the install if the image is the newest state of a lost cluster, whose leases are still valid. */
   isContinuation?: boolean;
   readonly warning: string | null;
-  /** Replaces the database by the file, if this node leads. Waits at most `waitMsMax` for the writer. */
-  install(waitMsMax?: number): Promise<UploadOutcome>;
+  /** Replaces the database by the file, if this node leads. */
+  install(): Promise<UploadOutcome>;
   drop(): void;
 }
 
@@ -64,9 +60,6 @@ export class UploadTask extends Task {
   /** The named database that the file is for. */
   readonly #database: string | null;
   #isEnded = false;
-  readonly #waitClock = new WaitClock();
-  #waitMsMax = Number.POSITIVE_INFINITY;
-  #isOverdue = false;
   #credits = windowChunks;
   #credited: (() => void) | null = null;
   #step: "receiving" | "checking" | "held" | "installing" | "over" = "receiving";
@@ -136,7 +129,7 @@ export class UploadTask extends Task {
       case "upload-checked": {
         const { image, hasDatabases, warning } = message;
         this.#step = "held";
-        const actions = { install: (waitMsMax?: number) => this.#install(waitMsMax), drop: () => this.cancel() };
+        const actions = { install: () => this.#install(), drop: () => this.cancel() };
         this.held = { type: "held", image, hasDatabases, warning, ...actions };
         if (this.#isEnded) this.cancel();
         else this.#checked.resolve(this.held);
@@ -153,8 +146,7 @@ export class UploadTask extends Task {
   }
 
   /** Submits the verified file to the log, unless the upload has already ended. */
-  async #install(waitMsMax = Number.POSITIVE_INFINITY): Promise<UploadOutcome> {
-    this.#waitMsMax = waitMsMax;
+  async #install(): Promise<UploadOutcome> {
     if (this.#step === "held") {
       this.#step = "installing";
       this.#host.dispatch({ type: "install", request: this.id });
@@ -163,12 +155,6 @@ export class UploadTask extends Task {
     // A checkpoint turns the image into `db.sqlite`. The client does not wait for that.
     if (end.type === "installed") this.#host.dispatch({ type: "database-replaced" });
     return end;
-  }
-
-  /** The node ignores `gone` once it has begun to install the file. */
-  override checkTime(nowMs: number): void {
-    this.#isOverdue = this.#waitClock.hasRunOut(nowMs, this.#step === "installing", this.#waitMsMax);
-    if (this.#isOverdue) this.#host.dispatch({ type: "gone", request: this.id });
   }
 
   override describe(): Activity | null {
@@ -199,7 +185,7 @@ export class UploadTask extends Task {
 
   override refused(reason: RefusalReason): void {
     if (this.held !== null) this.#host.toBackground({ type: "image-drop", file: this.held.image.file });
-    this.#end(this.#isOverdue && reason === "gone" ? loadTimeout : { type: "refused", reason });
+    this.#end({ type: "refused", reason });
   }
 
   override outcomeUnknown(reason: LossReason): void {

@@ -11,11 +11,10 @@
  * A write may be reported as refused only if it can no longer run. Until it is posted, the queue in which it waits decides that.
  * Afterwards this thread and the engine thread race for the cancel token, and only a write whose token was reclaimed is sure to be skipped.
  */
-import { isBytes, type Term } from "../../base/mod.ts";
+import { isBytes, protocolTexts, type Term } from "../../base/mod.ts";
 import { StopSwitch } from "../../base/streams/mod.ts";
-import type { ActivityState, Reply } from "../../service/mod.ts";
+import type { ActivityState } from "../../service/mod.ts";
 import { writtenDatabases } from "../../sql/request/mod.ts";
-import { errorReply } from "../../sql/results/mod.ts";
 import {
   isStopped,
   type PackedResults,
@@ -26,12 +25,11 @@ import {
   unpackResults,
 } from "../../storage/work/mod.ts";
 import type { LockRequest } from "./lock-request.ts";
-import { type Fate, type LocalReply, refusalReply } from "./refusal-reply.ts";
+import type { Fate, LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
 import { refusalMsMax } from "./request-routing.ts";
 import type { TaskCall } from "./statement-payload.ts";
 import type { Task } from "./task.ts";
-import { WaitClock } from "./wait-clock.ts";
 
 /** Writes that the writer runs in this order. `results` is null until it has run them all. */
 interface WriteGroup {
@@ -68,7 +66,7 @@ export interface WriteOwner extends Task {
   /** Commits the pages of a write that has run aside, as a request of its own. */
   commit(pages: PageChanges): Promise<readonly [LocalReply, Fate]>;
   /** Fails the request if it is still in one of the node's queues. */
-  giveUp(reply: Reply): void;
+  giveUp(message: string): void;
   finish(reply: LocalReply, fate: Fate): void;
 }
 
@@ -85,7 +83,6 @@ export class WriteTask {
   #lockRequest: LockRequest | null = null;
   /** Time of the first `checkTime`. */
   #seenMs: number | null = null;
-  #waitClock: WaitClock | null = null;
   /** Monotonic time until which the write waits for the next leader's decision. */
   #deadlineMs = Number.POSITIVE_INFINITY;
 
@@ -291,7 +288,6 @@ export class WriteTask {
   checkTime(nowMs: number): void {
     const host = this.#host;
     const owner = this.#owner;
-    const hasWaitedTooLong = this.#hasWaitedTooLong(nowMs);
     if (this.#aside !== null) {
       if (!leadsIn(host, this.#aside.term)) this.stopAside();
       return;
@@ -305,19 +301,12 @@ export class WriteTask {
     const mayWait = this.#history !== "ordinary" || owner.isCommit || (this.isHeld && host.writeLock.isTaken);
     const isBlocked = !mayWait && host.isBlockedTooLong(nowMs - this.#seenMs);
     if (nowMs >= this.#deadlineMs && host.cluster.role !== "leader") owner.outcomeUnknown("leadership-lost");
-    else if (isBlocked || hasWaitedTooLong || nowMs >= this.#dueMs) this.#refuseUnlessStarted();
-  }
-
-  #hasWaitedTooLong(nowMs: number): boolean {
-    const { waitMsMax } = this.#call.requestOptions;
-    if (waitMsMax === undefined) return false;
-    this.#waitClock ??= new WaitClock();
-    return this.#waitClock.hasRunOut(nowMs, this.activityState() === "waiting", waitMsMax);
+    else if (isBlocked || nowMs >= this.#dueMs) this.#refuseUnlessStarted();
   }
 
   #refuseUnlessStarted(): void {
     if (this.isHeld || this.reclaim()) this.#owner.refused("enqueue-timeout");
-    else if (!this.#isPosted) this.#owner.giveUp(errorReply(refusalReply("enqueue-timeout")));
+    else if (!this.#isPosted) this.#owner.giveUp(protocolTexts.enqueueTimeout);
   }
 
   /** Releases the lock and the share when the request has ended. */

@@ -81,8 +81,7 @@ export class Leases {
     if ("type" in prepared) return prepared;
     if (caller.isClosed()) return unavailable("context canceled");
     const options = { ...plainOptions, ...choiceOf(call) };
-    const limited = { ...internalOptions("weak", options, call.timeoutMs), waitMsMax: call.waitMsMax };
-    const requestOptions = withKey(limited, call.idempotencyKey);
+    const requestOptions = withKey(internalOptions("weak", options, call.timeoutMs), call.idempotencyKey);
     const results = await new OwnSql(this.#service, caller).batch("execute", grantStatements(terms), requestOptions);
     if (!results.ok) return refusalOfLease(results.error);
     const [inserted, other] = results.value.map((rows) => rows[0]);

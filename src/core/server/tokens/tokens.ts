@@ -197,9 +197,8 @@ export class Tokens {
     return { type: "done", value: { tokens, next } };
   }
 
-  async #command(command: TokenCommand, { timeoutMs, waitMsMax }: TokenCall, caller: Caller): Promise<Refusal | null> {
-    const requestOptions = { ...internalOptions("weak", byName, timeoutMs), waitMsMax };
-    const end = await new OwnSql(this.#service, caller).catalog(command, requestOptions);
+  async #command(command: TokenCommand, { timeoutMs }: TokenCall, caller: Caller): Promise<Refusal | null> {
+    const end = await new OwnSql(this.#service, caller).catalog(command, internalOptions("weak", byName, timeoutMs));
     if (end.ok) return null;
     // The command is valid, so only a leader of an earlier release can have rejected it.
     if (end.error.type === "text" && end.error.code === "INVALID_REQUEST")

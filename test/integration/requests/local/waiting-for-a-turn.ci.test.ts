@@ -1,4 +1,4 @@
-/** Tests that `timeout` ends a request's wait behind other requests, on whole nodes in this process. */
+/** Tests that `timeout` ends a read's wait behind other reads, but not a write's, on whole nodes in this process. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Database } from "../../../../src/core/client/mod.ts";
@@ -10,19 +10,10 @@ import { open } from "../../../support/this-runtime.ts";
 const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
 const large = "SELECT v FROM t";
 const noTurn = /^503 .*timed out waiting for a turn to read/;
-const notEnqueued = "timed out enqueuing operation";
 const schema = `CREATE TABLE t(v); INSERT INTO t ${numbers} SELECT zeroblob(1000) FROM n LIMIT 1000; CREATE TABLE w(a)`;
 
-/** Opens a node on which only `timeout` ends a wait. */
 async function opened(options = {}): Promise<Database> {
-  const limits = { raftApplyTimeout: "4m", txLockMax: "4m", txIdleMax: "4m", txWaitMax: "5m" };
-  const db = await open({
-    dir: join(workspace(), "data"),
-    memoryMax: 512 * 2 ** 20,
-    readers: 1,
-    ...limits,
-    ...options,
-  });
+  const db = await open({ dir: join(workspace(), "data"), memoryMax: 512 * 2 ** 20, readers: 1, ...options });
   onTestFinished(() => db.close());
   return db;
 }
@@ -49,28 +40,6 @@ async function downloadSlowly(db: Database, query = "") {
   expect(response.headers.get("retry-after")).toBe("1");
   return { stop, advance: () => Promise.all(readers.map((reader) => reader.read())) };
 }
-
-/** Opens a node with a port, which `/activity` needs. */
-async function openedWithPort(options = {}) {
-  const httpAddr = await freeAddress();
-  const db = await opened({ schema, httpAddr, ...options });
-  /** Starts an endless statement, and resolves once it is in `state`. Returns a function that ends it. */
-  const occupy = async (sql: string, state: string): Promise<() => Promise<unknown>> => {
-    const stopping = new AbortController();
-    const ended = db.query(sql, { signal: stopping.signal }).catch(() => undefined);
-    const stop = (): Promise<unknown> => {
-      stopping.abort();
-      return ended;
-    };
-    onTestFinished(async () => void (await stop()));
-    const activity = async (): Promise<string> => (await fetch(`http://${httpAddr}/activity`)).text();
-    await eventually(async () => expect(await activity()).toContain(`"state":"${state}"`));
-    return stop;
-  };
-  return { db, occupy };
-}
-
-const endlessWrite = `INSERT INTO w ${numbers} SELECT count(*) FROM n`;
 
 test("behind slow downloads, every kind of large read fails at its timeout, and one without a timeout gets its turn", async () => {
   const db = await opened({ schema });
@@ -106,67 +75,35 @@ test("a follower passes on the leader's refusal of a read that has waited until 
   expect(answers).toEqual(Array(4).fill(expect.stringMatching(noTurn)));
 });
 
-test("a read fails at its timeout while a long read has the only thread", async () => {
-  const { db, occupy } = await openedWithPort({ memoryMax: 128 * 2 ** 20 });
-  await occupy(`${numbers} SELECT count(*) FROM n`, "reading");
+test("while a long read has the only thread, a read fails at its timeout, and a write succeeds", async () => {
+  const httpAddr = await freeAddress();
+  const db = await opened({ schema, httpAddr, memoryMax: 128 * 2 ** 20 });
+  const stopping = new AbortController();
+  onTestFinished(() => stopping.abort());
+  db.query(`${numbers} SELECT count(*) FROM n`, { signal: stopping.signal }).catch(() => undefined);
+  const activity = async (): Promise<string> => (await fetch(`http://${httpAddr}/activity`)).text();
+  await eventually(async () => expect(await activity()).toContain('"state":"reading"'));
   expect(await ask(db, "/db/query?timeout=200ms", [large])).toMatch(noTurn);
+  expect(await ask(db, "/db/request?timeout=1ms", ["INSERT INTO w VALUES(1)"])).toContain('"rows_affected":1');
 });
 
-test("requests that need the writer fail at their timeout while it is busy, and change nothing", async () => {
-  const { db, occupy } = await openedWithPort();
-  await (await db.databases.create("acme")).exec("CREATE TABLE w(a)");
-  const file = await (await db.fetch("/db/backup?db=acme")).bytes();
-  await db.database("acme").execute("INSERT INTO w VALUES(1)");
-  await ask(db, "/db/leases", { ttl: "1h" });
-  const stop = await occupy(endlessWrite, "writing");
-  const answers = await Promise.all([
-    ask(db, "/db/leases?timeout=200ms", { ttl: "1h" }),
-    ask(db, "/databases/shop?timeout=200ms", {}),
-    ask(db, "/db/execute?timeout=200ms", ["INSERT INTO w VALUES(1)"]),
-    ask(db, "/db/execute?timeout=200ms&db=acme", ["INSERT INTO w VALUES(2)"]),
-    ask(db, "/v2/pipeline?timeout=200ms", pipeline("INSERT INTO w VALUES(1)")),
-    ask(db, "/db/import?timeout=200ms&table=w", Buffer.from("a\n1\n")),
-    ask(db, "/db/load?timeout=200ms", Buffer.from("INSERT INTO w VALUES(1);")),
-    ask(db, "/db/load?timeout=200ms", file),
-    ask(db, "/db/load?timeout=200ms&db=acme", file),
-    ask(db, "/db/load?timeout=200ms&db=acme", file),
-  ]);
-  expect(answers).toEqual(Array(10).fill(expect.stringContaining(notEnqueued)));
-  expect(await ask(db, "/db/query?timeout=200ms&level=strong", ["SELECT 1"])).toMatch(noTurn);
-  await stop();
-  await db.execute("INSERT INTO w VALUES(3)");
-  expect(await db.query("SELECT a FROM w")).toEqual([{ a: 3 }]);
-  expect(await db.database("acme").query("SELECT a FROM w")).toEqual([{ a: 1 }]);
-  expect(await ask(db, "/db/load?timeout=1m&db=acme", file)).toBe('200 {"results":[]}');
-});
-
-test("writes and transactions wait for an open transaction until their timeout, and without one until it ends", async () => {
-  const db = await opened({ schema });
+test("writes on the routes that also read wait for the write lock beyond their timeout", async () => {
+  const db = await opened({ schema, txLockMax: "4m", txIdleMax: "4m", txWaitMax: "5m" });
+  await downloadSlowly(db);
   const { tx } = JSON.parse((await ask(db, "/db/transaction?mode=immediate", new Uint8Array(0))).slice(4));
-  const patient = ask(db, "/db/execute?timeout=0", ["INSERT INTO w VALUES(1)"]);
-  expect(await ask(db, "/db/execute?timeout=200ms", ["INSERT INTO w VALUES(2)"])).toContain(notEnqueued);
-  expect(await ask(db, "/db/transaction?mode=immediate&timeout=200ms", new Uint8Array(0))).toContain("locked");
+  const writes = [
+    ask(db, "/db/request?timeout=1ms", ["INSERT INTO w VALUES(1)"]),
+    ask(db, "/v2/pipeline?timeout=1ms", pipeline("INSERT INTO w VALUES(2)")),
+  ];
+  // The writes have waited at least as long as this read.
+  expect(await ask(db, "/db/query?timeout=200ms", [large])).toMatch(noTurn);
   await ask(db, `/db/transaction/commit?tx=${tx}&seq=1`, new Uint8Array(0));
-  expect(await patient).toContain('"rows_affected":1');
-  expect(await db.query("SELECT a FROM w")).toEqual([{ a: 1 }]);
+  await Promise.all(writes);
+  expect(await db.query("SELECT a FROM w ORDER BY a")).toEqual([{ a: 1 }, { a: 2 }]);
 });
 
-test("a COMMIT that waits for the writer is rolled back at its timeout", async () => {
-  const { db, occupy } = await openedWithPort();
-  await db.databases.create("acme");
-  await db.database("acme").exec("CREATE TABLE w(a)");
-  const { tx } = JSON.parse((await ask(db, "/db/transaction?db=acme&mode=immediate", new Uint8Array(0))).slice(4));
-  await ask(db, `/db/execute?db=acme&tx=${tx}&seq=1`, ["INSERT INTO w VALUES(1)"]);
-  const stop = await occupy(endlessWrite, "writing");
-  const answer = await ask(db, `/db/transaction/commit?db=acme&tx=${tx}&seq=2&timeout=200ms`, new Uint8Array(0));
-  expect(answer).toMatch(/^503 .*timed out enqueuing operation/);
-  await stop();
-  expect(await db.database("acme").query("SELECT a FROM w")).toEqual([]);
-});
-
-test("a request that doesn't have to wait runs for longer than its timeout", async () => {
-  const db = await opened({ schema: "CREATE TABLE w(a)" });
+test("a read that doesn't have to wait runs for longer than its timeout", async () => {
+  const db = await opened();
   const slow = `SELECT count(*) FROM (${numbers} SELECT i FROM n LIMIT 3000000)`;
   expect(await ask(db, "/db/query?timeout=1ms", [slow])).toContain("[[3000000]]");
-  expect(await ask(db, "/db/execute?timeout=1ms", [`INSERT INTO w ${slow}`])).toContain('"rows_affected":1');
 });

@@ -61,7 +61,6 @@ export class HostDouble implements RequestContext {
   isFull = false;
   #last = 0;
   readonly growthBytesMax = 0;
-  readonly writer = { busyMs: 0 };
   readonly time = new VirtualTime();
   readonly longWrites: LongWrites = new LongWrites(
     this,
