@@ -106,10 +106,9 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "storage/work": {
-    modules: ["base", "ports", "sql/results", "sql/request"],
+    modules: ["base", "ports", "sql/sqlite", "sql/results", "sql/request"],
     types: [
       "sql/statistics",
-      "sql/sqlite",
       "sql/extensions",
       "sql/executor",
       "storage/pages",

@@ -94,6 +94,12 @@ const rules: readonly Rule[] = [
     message: "don't read the text of a reply: use its failure, or run the SQL with OwnSql",
   },
   {
+    pattern: /(?<=(?:[;{})]|\belse)\s+)[\w.#?]*(?:connection|context|owner)\.(?:run\w*|read)\(/g,
+    where: /^src\/core\/(?:sql|storage)\//,
+    within: "code",
+    message: "the result of this SQL is dropped: check it, use mustRun, or write void if a failure changes nothing",
+  },
+  {
     pattern: /\bas unknown as\b/g,
     where: core,
     within: "code",

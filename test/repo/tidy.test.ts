@@ -21,6 +21,8 @@ describe("banned code", () => {
     ["src/core/consensus/raft/a.ts", "const f = async () => 1;", "emit the work as an output"],
     ["src/core/consensus/raft/a.ts", "const x = y as unknown as Z;", "type guard"],
     ["src/core/consensus/raft/a.ts", "interface A { timeout: number }", "needs its unit"],
+    ["src/core/sql/executor/a.ts", "{ this.context.runWatched(sql); }", "the result of this SQL is dropped"],
+    ["src/core/storage/writer/a.ts", "if (isOpen) connection.run(sql);", "the result of this SQL is dropped"],
     ["src/runtime/node/a.ts", "// @ts-ignore", "fix the type"],
     ["src/core/server/a.ts", 'const a = call.format === "databases";', "only SQL has a format"],
     ["scripts/a.ts", "// TODO: later", "finish it now"],
@@ -45,6 +47,7 @@ describe("banned code", () => {
 describe("allowed code", () => {
   test.each([
     ["src/core/cli/shell/a.ts", "const a = /^create table /.test(codeOf(sql));"],
+    ["src/core/sql/executor/a.ts", "{ void connection.run(sql); return connection.run(sql); }"],
     ["src/core/sql/words/a.ts", "const a = /^select/i;"],
     ["src/core/api/http/a.ts", "const a = /^(?:GET|DELETE) selected/i;"],
     ["src/core/consensus/raft/a.ts", "// Date.now() is banned here"],

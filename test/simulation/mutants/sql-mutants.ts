@@ -79,7 +79,7 @@ export const sqlMutants: readonly Mutant[] = [
     name: "failed-write-keeps-snapshot",
     about: "a failed write to an R-Tree makes the next transaction stop the node",
     file: "src/core/sql/sqlite/connection.ts",
-    from: 'this.run("PRAGMA schema_version");',
+    from: 'void this.run("PRAGMA schema_version");',
     to: "return;",
     ...search,
   },

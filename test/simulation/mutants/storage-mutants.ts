@@ -168,7 +168,7 @@ export const storageMutants: readonly Mutant[] = [
     name: "failed-transaction-kept",
     about: "what a transaction did before one of its statements failed stays",
     file: "src/core/sql/executor/scope.ts",
-    from: 'if (type === "rollback") this.context.runWithoutLimit("ROLLBACK TO quolite_request");',
+    from: 'if (type === "rollback") this.#require(context.runWithoutLimit("ROLLBACK TO quolite_request"));',
     to: "",
     where: alone,
     seedsMax: 80,

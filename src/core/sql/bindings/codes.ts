@@ -2,9 +2,11 @@
 export const ResultCode = {
   ok: 0,
   error: 1,
+  busy: 5,
   noMemory: 7,
   readOnly: 8,
   interrupt: 9,
+  ioError: 10,
   corrupt: 11,
   notFound: 12,
   full: 13,
@@ -23,6 +25,17 @@ export const ResultCode = {
   ioErrorLock: 10 | (15 << 8),
   ioErrorClose: 10 | (16 << 8),
 } as const;
+
+const transientCodes: readonly number[] = [
+  ResultCode.busy,
+  ResultCode.noMemory,
+  ResultCode.interrupt,
+  ResultCode.ioError,
+  ResultCode.full,
+];
+
+/** Whether an error comes from a limit or a shortage, so that the same statement may succeed later on the same data. */
+export const isTransientCode = (code: number): boolean => transientCodes.includes(code & 0xff);
 
 export const FunctionFlag = {
   /** `SQLITE_UTF8 | SQLITE_INNOCUOUS`, as SQLite's own functions have. */

@@ -1,6 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import { ResultCode } from "./codes.ts";
-import { SqliteCrash, StatementAborted } from "./crashes.ts";
+import { NoMemoryError, SqliteCrash, StatementAborted } from "./crashes.ts";
 import type { Tenant, TransactionStore } from "./stores.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
@@ -121,20 +121,24 @@ export class Heap {
     return this.exports.sqlite3_malloc(length);
   }
 
-  /** Returns a C string that is never freed. */
+  #mustAllocate(length: number): number {
+    const pointer = this.allocate(length);
+    if (pointer === 0) throw new NoMemoryError();
+    return pointer;
+  }
+
+  /** Returns a C string that is never freed. Throws NoMemoryError. */
   permanentString(text: string): number {
     const bytes = encoder.encode(text);
-    const pointer = this.allocate(bytes.length + 1);
-    assert(pointer !== 0, "WASM memory was just made");
+    const pointer = this.#mustAllocate(bytes.length + 1);
     this.bytes.set(bytes, pointer);
     this.bytes[pointer + bytes.length] = 0;
     return pointer;
   }
 
-  /** Returns a C structure or list that is never freed. Words without a value are 0. */
+  /** Returns a C structure or list that is never freed. Words without a value are 0. Throws NoMemoryError. */
   permanentWords(count: number, values: Readonly<Record<number, number>>): number {
-    const pointer = this.allocate(count * 4);
-    assert(pointer !== 0, "there is memory for a few words");
+    const pointer = this.#mustAllocate(count * 4);
     for (let at = 0; at < count; at++) this.setWord(pointer + at * 4, values[at] ?? 0);
     return pointer;
   }

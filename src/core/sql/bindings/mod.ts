@@ -6,6 +6,7 @@ export {
   configPageCache,
   DatabaseConfig,
   FunctionFlag,
+  isTransientCode,
   LimitId,
   namingRandomRowId,
   OpenFlag,
@@ -28,7 +29,7 @@ export {
   Verdict,
   writeTransaction,
 } from "./codes.ts";
-export { SqliteCrash, StatementAborted } from "./crashes.ts";
+export { NoMemoryError, SqliteCrash, StatementAborted, UnusableConnection } from "./crashes.ts";
 export {
   type Caller,
   type DrawnValues,

@@ -127,10 +127,11 @@ export class DumpLoad {
       if (Number(after.value[0]) > this.#violationsBefore) return "FOREIGN KEY constraint failed: nothing was loaded";
     }
     const repeated = untrustedColumn(connection, repeatedSequences);
-    if (repeated.ok && repeated.value.length > 0) connection.run(keepLastSequences);
+    const kept = repeated.ok && repeated.value.length > 0 ? connection.run(keepLastSequences) : null;
+    if (kept?.ok === false) return kept.error.message;
     const error = dropShadowTables(connection);
     if (error !== null || this.#added.size === 0) return error;
-    connection.run("PRAGMA writable_schema=RESET");
+    connection.mustRun("PRAGMA writable_schema=RESET");
     const tables = virtualTablesOf(connection);
     if (!tables.ok) return tables.error.message;
     const added = tables.value.filter(({ name }) => this.#added.has(name));

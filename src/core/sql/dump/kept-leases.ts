@@ -48,6 +48,8 @@ export function leasesIn(connection: SqlConnection): Leases {
  */
 export function keepLeases(connection: SqlConnection, kept: Leases, hasActions: boolean): string | null {
   const statements = hasForeignLeaseTable(connection) ? [] : replacements(leasesIn(connection), kept);
+  // A shortage must not pass for a table that is missing or foreign.
+  connection.transientErrors.requireReported();
   if (statements.length === 0) return null;
   connection.setForeignKeys(hasActions);
   connection.settings.setTriggers(hasActions);
@@ -60,6 +62,7 @@ export function keepLeases(connection: SqlConnection, kept: Leases, hasActions: 
   if (result.ok && !isSkipped) result = untrustedColumn(connection, "COMMIT");
   connection.resetState();
   connection.settings.setTriggers(true);
+  if (!result.ok) connection.transientErrors.reported();
   if (isSkipped) return "a trigger has interfered with the database's leases";
   return result.ok ? null : `the database's leases can't be kept: ${result.error.message}`;
 }

@@ -117,8 +117,8 @@ export function alterColumn(connection: SqlConnection, change: ColumnChange): Sq
       connection.forgetSchema();
       if (!connection.inTransaction) return;
       // That has also made SQLite forget that the transaction has changed the schema. It must know for this rollback and later ones.
-      connection.run("PRAGMA main.schema_version=0");
-      connection.run("ROLLBACK TO quolite_alter; RELEASE quolite_alter");
+      if (code !== ResultCode.readOnly) connection.mustRun("PRAGMA main.schema_version=0");
+      connection.mustRun("ROLLBACK TO quolite_alter; RELEASE quolite_alter");
     });
   }
   if (connection.isAborted) return error;

@@ -90,6 +90,7 @@ export class DirectRunner {
     const before = connection.counters();
     const { inTransaction } = connection;
     const effects: DirectEffect[] = [];
+    connection.transientErrors.watch();
     for (const write of writes) {
       // Each write must satisfy deferred foreign keys on its own.
       if (effects.length > 0 && connection.hasDeferredViolations) break;

@@ -189,8 +189,8 @@ export class HranaScript implements ResultSink {
   *#statement(step: HranaStatement): Steps<StatementError | null> {
     const scope = this.#scope;
     const { sql, parameters } = step;
-    const outdated = scope.needsSnapshot() ? yield "snapshot" : null;
-    if (outdated !== null) return outdated;
+    const barred = scope.barrier(sql, 0) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
+    if (barred !== null) return barred;
     this.#step = step;
     this.#startedMs = this.#runningMs();
     const verb = readTransactionVerb(sql);
@@ -221,8 +221,8 @@ export class HranaScript implements ResultSink {
     const scope = this.#scope;
     let error: StatementError | null = null;
     for (let from = 0; error === null && !isBlankFrom(sql, from); ) {
-      const outdated = scope.needsSnapshot() ? yield "snapshot" : null;
-      if (outdated !== null) return outdated;
+      const barred = scope.barrier(sql, from) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
+      if (barred !== null) return barred;
       const verb = readTransactionVerb(sql, from);
       if (verb !== null) {
         error = yield* this.#change(verb);
@@ -282,7 +282,9 @@ export class HranaScript implements ResultSink {
     this.#scope.failed(error);
     if (!isSqlError(error)) return error;
     if (this.#body.form !== "single" && isTemporaryRefused(error)) throw new Halt(leftOpenError);
-    return hranaSqlError(isInterrupt(error) ? { ...error, message: namingLimit(error.message, this.#options) } : error);
+    if (!isInterrupt(error)) return hranaSqlError(error);
+    const timeout = (this.#scope.kind === "session" ? this.#scope.loss : null) ?? hranaSqlError(error);
+    return { ...timeout, message: namingLimit(timeout.message, this.#options) };
   }
 
   #runningMs(): number {

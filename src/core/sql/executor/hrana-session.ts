@@ -64,6 +64,8 @@ export type SessionStep<Pages = never> =
       /** True if the open transaction is a new one that began after a COMMIT in this request. */
       readonly isNext?: boolean;
       readonly isResting?: boolean;
+      /** Set if a limit or a shortage has rolled the transaction back. If it is still open, it only refuses statements. */
+      readonly loss?: Failure;
     }
   /** The body is invalid. The transaction is unaffected. */
   | { readonly type: "refused"; readonly message: string }
@@ -118,6 +120,7 @@ export class HranaSession<Pages> {
     memory: ParseMemory = {},
   ) {
     this.#memory = memory;
+    context.connection.transientErrors.watch();
     context.connection.setForeignKeys(settings.foreignKeys);
     context.connection.setTableRules(settings.tableRules);
     context.connection.restoreCounters(newStream.counters);
@@ -185,7 +188,8 @@ export class HranaSession<Pages> {
       this.#steps = new RqliteScript(scope, endpoint, options).run(parsed.value, limit);
     } else {
       const parsed = parseHrana(format === "cursor" ? "cursor" : "pipeline", body, this.#stream, this.#memory);
-      if (!parsed.ok) return failedStep({ code: "INVALID_REQUEST", message: parsed.error });
+      if (!parsed.ok)
+        return { type: "done", reply: failedReply({ code: "INVALID_REQUEST", message: parsed.error }), isOpen: false };
       const { stream, texts, isClosed, statements } = parsed.value;
       this.hasMoreSql = (!this.#isInline && statements.length > 1) || mayContinueAfterCommit(parsed.value);
       if (this.#isInline && (this.hasMoreSql || Object.keys(stream.settings).length > 0)) return stopped;
@@ -233,13 +237,14 @@ export class HranaSession<Pages> {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
       // Unlike an interrupt, an abort ends the transaction even during a read. The stream must not silently continue in autocommit.
       if (this.#context.connection.isAborted && !this.#scope.hasCommitted) return this.#aborted();
+      this.#scope.requireReported();
       return step.done === true ? this.#finish(step.value) : this.#need(step.value);
     } catch (thrown) {
       const reason = reasonOf(thrown);
       if (this.#isInline) return this.#leave();
       assert(reason !== "alone", "a session has a transaction of its own");
       this.#context.setLimit(null);
-      return reason === "stopped" ? { type: reason } : failedStep(reason);
+      return reason === "stopped" ? { type: reason } : lostStep(reason);
     }
   }
 
@@ -253,7 +258,7 @@ export class HranaSession<Pages> {
 
   #aborted(): SessionStep {
     const isStopped = this.#context.stopReason() === "stopped";
-    return isStopped ? { type: "stopped" } : failedStep(abortedError);
+    return isStopped ? { type: "stopped" } : lostStep(abortedError);
   }
 
   #need(pause: Pause): SessionStep<Pages> {
@@ -278,11 +283,17 @@ export class HranaSession<Pages> {
     if (!isOpen) scope.connection.rowIds.release();
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;
     const reply: JsonReply = { type: "json", body, failure: null, statements: 1 };
-    return { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
+    const step = { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting } as const;
+    return scope.loss === null ? step : { ...step, loss: scope.loss };
   }
 
   beginAgain(between: () => void): boolean {
     return this.#scope.beginAgain(between);
+  }
+
+  /** Keeps the connection from serving another session. */
+  distrust(): void {
+    this.#scope.isSuspect = true;
   }
 
   /** Frees the memory of an unfinished response. The connection's owner ends the transaction. */
@@ -291,9 +302,10 @@ export class HranaSession<Pages> {
   }
 }
 
-/** Returns the last step of a session whose request has failed as a whole. */
-export const failedStep = (error: Failure): SessionStep => ({
+/** Returns the last step of a session that a limit or a shortage has ended. The stream's later requests get the same error. */
+export const lostStep = (loss: Failure): SessionStep => ({
   type: "done",
-  reply: failedReply(error),
+  reply: failedReply(loss),
   isOpen: false,
+  loss,
 });

@@ -3,8 +3,8 @@ export { analyse } from "./analyse.ts";
 export * from "./direct-runner.ts";
 export { replyAfterEnd } from "./ended-transaction.ts";
 export {
-  failedStep,
   HranaSession,
+  lostStep,
   type MovedSession,
   notMoved,
   type SessionRequest,

@@ -143,7 +143,7 @@ export class SessionScope extends Scope {
   /** The open transaction's record, or null if there is none that another connection could replay. */
   get record(): TransactionRecord | null {
     const isTooSlow = this.#settings.spill === undefined && this.#isTooSlowForWriter;
-    const isLost = this.#tape?.isReplayable === false || isTooSlow || this.isAutocommit;
+    const isLost = this.#tape?.isReplayable === false || isTooSlow || this.isAutocommit || this.loss !== null;
     if (this.#record !== null && (isLost || this.#hasTemporaryObjects)) this.#record = this.#tape = null;
     return this.#record;
   }
@@ -239,6 +239,7 @@ export class SessionScope extends Scope {
     this.mayWrite = mayWrite;
     this.#hasLock = hasLock;
     this.hasCommitted = false;
+    this.hasTimedOut = false;
     this.#isOfTransaction = false;
   }
 
@@ -267,6 +268,7 @@ export class SessionScope extends Scope {
   override change(type: TransactionVerb["type"], mode?: TransactionMode): StatementError | null {
     if (type === "begin" && this.#requestOptions.commitsOnce === true && this.hasCommitted) return outsideTransaction;
     this.#mayCommit = type === "commit";
+    this.#isOfTransaction ||= !this.isAutocommit;
     if (type === "begin" && this.isAutocommit) return this.#begin(this.#modeOf(mode ?? "deferred"));
     // A COMMIT with violated foreign keys must fail here, because that leaves the transaction open.
     if (type !== "commit" || !isOptimistic(this.mode) || this.connection.hasDeferredViolations)
@@ -333,8 +335,9 @@ export class SessionScope extends Scope {
   beginAgain(between: () => void): boolean {
     if (this.#opening === null || !this.context.runWithoutLimit("ROLLBACK").ok) return false;
     between();
-    // Errors are ignored, because a statement that fails here also failed the first time.
-    for (const sql of this.#opening) this.context.runWithoutLimit(decoder.decode(sql));
+    // Other errors than transient ones are ignored, because such a statement also failed the first time.
+    for (const sql of this.#opening) void this.context.runWithoutLimit(decoder.decode(sql));
+    this.requireReported();
     return true;
   }
 

@@ -76,6 +76,11 @@ export class StatementRunner {
     return this.#last.effects.remain;
   }
 
+  /** If the last `runWrite` has timed out in a group, the number of statements that it has to run again, to commit what they did. */
+  get keptCount(): number {
+    return this.#last instanceof GroupScope ? this.#last.keptCount : 0;
+  }
+
   /** Counts of the last `runWrite`. */
   get tally(): RunTally {
     return this.#last.tally;
@@ -101,17 +106,18 @@ export class StatementRunner {
     const isQuery = endpoint === "query" && body.hrana === undefined;
     const scope = kind === "group" ? new GroupScope(context, kind, !isQuery) : new Scope(context, kind, !isQuery);
     this.#last = scope;
+    scope.statementsInTime = body.statementsInTime ?? Number.POSITIVE_INFINITY;
     // A load runs some of its statements without the authorizer.
     if (endpoint === "load" && options.tableRules !== undefined)
       return { type: "done", result: failedReply(mayNotLoad) };
     if (kind === "group" && !mayShare(endpoint, body)) return move("alone");
     if (kind === "alone") context.connection.resetState();
     // This makes SQLite reject the same statements as on a read-only connection.
-    if (isQuery) context.runWithoutLimit("PRAGMA query_only=1");
+    if (isQuery) context.connection.mustRun("PRAGMA query_only=1");
     const run = (): GroupRunResult =>
       endpoint === "load" ? load(scope, body, options, limit) : new Run(scope, endpoint, body, options, limit).write();
     const outcome = kind === "alone" && isDump(endpoint, body) ? withHistory(scope, endpoint, body, limit, run) : run();
-    if (isQuery) context.runWithoutLimit("PRAGMA query_only=0");
+    if (isQuery) context.connection.mustRun("PRAGMA query_only=0");
     return outcome;
   }
 
@@ -134,7 +140,8 @@ export class StatementRunner {
     connection.restoreCounters(before);
     this.#last.mayHaveChanged = isSame && outcome.ok;
     if (this.#last.mayHaveChanged) return { type: "done", result: commitResult(null) };
-    const accident = outcome.ok ? different?.accident : outcome.error;
+    const accident = outcome.ok ? (different?.accident ?? connection.transientErrors.unreported) : outcome.error;
+    if (accident && isInterrupt(accident)) connection.transientErrors.reported();
     const result = commitResult(accident && !isInterrupt(accident) ? hranaSqlError(accident) : changedError);
     if (kind === "alone") return { type: "undone", result };
     // The savepoint is gone if `OR ROLLBACK` or an interrupt has ended the group's transaction.
@@ -273,11 +280,7 @@ class Run implements ReadRun {
 /** Returns the result of a write that has halted. */
 function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResult {
   if (reason === "stopped") return { type: reason };
-  if (scope.kind === "group") {
-    const { inTransaction } = scope.connection;
-    if (inTransaction) scope.rollback();
-    return move("alone", scope.wrote || !inTransaction);
-  }
+  if (scope instanceof GroupScope) return move("alone", !scope.withdraw());
   assert(reason !== "alone", "a request by itself runs to its end");
   return { type: "undone", result: reason === noMemoryForEntries ? noMemoryForResponse : failedReply(reason) };
 }

@@ -41,6 +41,8 @@ export interface ParsedBody {
   readonly parts?: readonly BatchPart[];
   /** Time limit of each request in `parts`. Once that much time has passed, the batch also starts no further one (`notBegun`). */
   readonly partMsMax?: number;
+  /** The number of statements after which an earlier run has reached its time limit. */
+  readonly statementsInTime?: number;
   /** The requests of a libSQL client, with the same statements. */
   readonly hrana?: HranaBody;
 }

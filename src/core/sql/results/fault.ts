@@ -1,5 +1,5 @@
 import { plainMessage } from "../../base/mod.ts";
-import type { SqlError } from "../sqlite/mod.ts";
+import { isTransientCode, type SqlError } from "../sqlite/mod.ts";
 import { type Failure, plainFailure } from "./failure.ts";
 import type { StatementOptions } from "./options.ts";
 
@@ -21,12 +21,8 @@ export const interrupted: SqlError = { code: interruptCode, message: "interrupte
 export const isInterrupt = (error: StatementError): boolean =>
   isSqlError(error) && (error.code & 0xff) === interruptCode;
 
-/** `SQLITE_BUSY`, `NOMEM`, `INTERRUPT`, `IOERR` and `FULL`. */
-const transientCodes: ReadonlySet<number> = new Set([5, 7, interruptCode, 10, 13]);
-
-/** Whether an error comes from a limit or a shortage, so that the same statement may succeed later on the same data. */
-export const isTransient = (error: StatementError): boolean =>
-  isSqlError(error) && transientCodes.has(error.code & 0xff);
+/** See `isTransientCode`. */
+export const isTransient = (error: StatementError): boolean => isSqlError(error) && isTransientCode(error.code);
 
 /** Adds the name of the limit to the message of a timeout, unless it can only be the request's own. */
 export function namingLimit(message: string, { database, dbTimeoutMs, defaultTimeoutMs }: StatementOptions): string {

@@ -1,6 +1,7 @@
+import { protocolTexts } from "../../base/mod.ts";
 import type { SqlError } from "../sqlite/mod.ts";
 import type { Failure } from "./failure.ts";
-import { isConstraint } from "./fault.ts";
+import { isConstraint, isInterrupt } from "./fault.ts";
 
 /** The error of a transaction that conflicts with a concurrent write. */
 export const changedError: Failure = {
@@ -59,4 +60,10 @@ export function hranaSqlError({ code, message, offset }: SqlError): Failure {
   const error = { message: `SQLite error: ${message}`, code: `SQLITE_${names[primary] ?? "UNKNOWN"}` };
   const constraint = isConstraint(code) ? constraints[code >> 8] : undefined;
   return constraint === undefined ? error : { ...error, extendedCode: `SQLITE_CONSTRAINT_${constraint}` };
+}
+
+/** Returns the error of a transaction that a limit or a shortage has rolled back. */
+export function rolledBackBy(cause: SqlError): Failure {
+  if (!isInterrupt(cause)) return { ...hranaSqlError(cause), message: protocolTexts.rolledBack + cause.message };
+  return { code: "TRANSACTION_TIMEOUT", message: `${protocolTexts.rolledBack}a statement was interrupted` };
 }

@@ -80,7 +80,7 @@ export class Compiler {
       this.discard(attempt);
       previous = attempt;
     }
-    return uncompiled(source, noMemory);
+    return uncompiled(source, this.#owner.failure(ResultCode.noMemory));
   }
 
   #compileAt(place: number, source: Source): Compilation {
@@ -155,6 +155,7 @@ export class Compiler {
       isReadonly,
       outsideTransaction,
       changesSchema,
+      isInternal: authorizer.author !== "client",
       mayAnalyze: authorizer.author === "client" && (kind === "pragma" || (changesSchema && isAnalyze(sql, from))),
       schemaGeneration: schema.generation,
       filteredSchema,

@@ -117,7 +117,7 @@ export class Settings implements ChangeableSettings {
   #setPragma(pragma: string, value: string): void {
     // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
     // It sets the connection while it is prepared. Running it would also write to the database, as the client's own has already done.
-    if (pragma === autoVacuumPragma) this.#owner.read(`EXPLAIN PRAGMA ${pragma}=${value}`, () => undefined);
+    if (pragma === autoVacuumPragma) void this.#owner.read(`EXPLAIN PRAGMA ${pragma}=${value}`, () => undefined);
     else this.#owner.mustRun(`PRAGMA ${pragma}=${value}`);
     // Only the reset is sure to mean off: SQLite reads spellings such as 0x1 as on.
     if (pragma === likePragma && value === "0") markLikeDeterministic(this.#owner.heap, this.#owner.database);

@@ -1,4 +1,4 @@
-import { assert, type Hasher, type Outcome, type TableRules } from "../../base/mod.ts";
+import type { Hasher, Outcome, TableRules } from "../../base/mod.ts";
 import {
   type Heap,
   LimitId,
@@ -10,17 +10,17 @@ import {
   type Tenant,
   type TransactionStore,
   tempIndex,
+  UnusableConnection,
   writeTransaction,
 } from "../bindings/mod.ts";
-import {
-  type ChangeCounters,
-  type ConnectionOptions,
-  type MemoryUse,
-  NoMemoryError,
-  type PreparedText,
-  type SqlError,
-  type SqlStatement,
-  type StatementTape,
+import type {
+  ChangeCounters,
+  ConnectionOptions,
+  MemoryUse,
+  PreparedText,
+  SqlError,
+  SqlStatement,
+  StatementTape,
 } from "./api.ts";
 import { Attachments } from "./attachments.ts";
 import { Authorizer, type Role } from "./authorizer.ts";
@@ -38,6 +38,7 @@ import type { Statement } from "./statement.ts";
 import { hasDeferredViolations, memoryUse, SchemaMemory } from "./status-counters.ts";
 import { TableGuard } from "./table-guard.ts";
 import { textRows } from "./text-rows.ts";
+import { NotedErrors } from "./transient-errors.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 /** VM steps between two interrupt checks. That is a check every 20 to 50 µs. */
@@ -71,6 +72,9 @@ export class Connection implements NativeConnection {
   readonly hasher: Hasher;
   readonly rowIds: ReservedRowIds;
   readonly schemaFilter: SchemaFilter = new SchemaFilter(this);
+  readonly transientErrors = new NotedErrors();
+  /** Pointer to the innermost statement that is in a step, or 0. */
+  stepping = 0;
   tape: StatementTape | null = null;
   closed = false;
   isAborted = false;
@@ -304,7 +308,7 @@ export class Connection implements NativeConnection {
   }
 
   forgetSchema(): void {
-    this.uninterrupted(() => this.schema.forget());
+    this.schema.forget();
     this.authorizer.innerPrefixes = null;
     // A transaction may have changed statistics that its rollback restores.
     this.authorizer.mayHaveLoaded &&= this.inTransaction;
@@ -317,7 +321,7 @@ export class Connection implements NativeConnection {
   shrink(bytesMax: number): number {
     const use = this.memoryUse();
     this.#compiler.window.free();
-    if (use.cacheBytes() > idleCacheBytes) this.run("PRAGMA shrink_memory");
+    if (use.cacheBytes() > idleCacheBytes) void this.run("PRAGMA shrink_memory");
     const schemaMemory = this.#schemaMemory;
     const isMeasured = schemaMemory.update(use, this.schema.definitionGeneration, this.#clients.cachedCount);
     if (isMeasured && schemaMemory.bytes > bytesMax && this.#clients.emptyCache()) schemaMemory.measure(use);
@@ -348,6 +352,12 @@ export class Connection implements NativeConnection {
 
   /** Returns the error of the last call, which returned `code`. */
   failure(code: number): SqlError {
+    const error = this.#errorOf(code);
+    this.transientErrors.note(error);
+    return error;
+  }
+
+  #errorOf(code: number): SqlError {
     if (this.isAborted) return interrupted;
     this.watchdog.rolledBack();
     const refusal = this.authorizer.refusal;
@@ -384,7 +394,7 @@ export class Connection implements NativeConnection {
   mayHaveRolledBack(statement: Statement): void {
     if (this.isAborted || this.heap.broken) return;
     // If a write fails while R-Tree has a node open, SQLite keeps its lock, and so its snapshot, until another read has ended.
-    if (!statement.readonly && !this.inTransaction && this.#isLocked) this.run("PRAGMA schema_version");
+    if (!statement.readonly && !this.inTransaction && this.#isLocked) void this.run("PRAGMA schema_version");
     this.schema.mayHaveRolledBack();
   }
 
@@ -400,7 +410,12 @@ export class Connection implements NativeConnection {
   shouldInterrupt(isWatchdog = false): boolean {
     if (this.#interruptCheck === null || (this.observed?.isPaused === true && this.#options.isShort !== true))
       return false;
-    return this.#interruptCheck(isWatchdog);
+    return this.#interruptCheck(isWatchdog) && (isWatchdog || !this.#hasHalted);
+  }
+
+  /** SQLite checks once more after a statement has ended. It would report an interrupt there, although the statement may have committed. */
+  get #hasHalted(): boolean {
+    return this.stepping !== 0 && this.heap.exports.sqlite3_stmt_busy(this.stepping) === 0;
   }
 
   mustAbort(): boolean {
@@ -416,12 +431,8 @@ export class Connection implements NativeConnection {
     return true;
   }
 
-  /** Runs SQL that can only fail for lack of memory. */
   mustRun(sql: string): void {
-    const result = this.run(sql);
-    if (this.isAborted) return;
-    // Other instances may use all of the shared memory.
-    if (!result.ok && (result.error.code & 0xff) === ResultCode.noMemory) throw new NoMemoryError(sql);
-    assert(result.ok, `${sql} works: ${result.ok ? "" : result.error.message}`);
+    const result = this.uninterrupted(() => this.run(sql));
+    if (!result.ok && !this.isAborted) throw new UnusableConnection(result.error.code, result.error.message);
   }
 }

@@ -45,7 +45,7 @@ export function virtualTablesOf(connection: SqlConnection): Outcome<readonly Vir
 export function refreshSearchIndexes(connection: SqlConnection): void {
   const tables = virtualTablesOf(connection);
   for (const { name, sql } of tables.ok ? tables.value : [])
-    if (moduleOf(sql) === "fts5") connection.read(`SELECT 1 FROM main.${quotedName(name)}('""')`, () => undefined);
+    if (moduleOf(sql) === "fts5") void connection.read(`SELECT 1 FROM main.${quotedName(name)}('""')`, () => undefined);
 }
 
 /** Returns whether the virtual table keeps its content in a table of this name. */

@@ -2,6 +2,8 @@
 export {
   type GrowthCheck,
   type Heap,
+  isTransientCode,
+  NoMemoryError,
   namingRandomRowId,
   outOfMemory,
   type PageStore,
@@ -16,6 +18,7 @@ export {
   type TransactionStore,
   tempIndex,
   transientDestructor,
+  UnusableConnection,
   type WritablePageStore,
   wasmFunction,
 } from "../bindings/mod.ts";

@@ -1,5 +1,5 @@
-import { assert, present } from "../../base/mod.ts";
-import { type Heap, ResultCode } from "../bindings/mod.ts";
+import { present } from "../../base/mod.ts";
+import { type Heap, NoMemoryError, ResultCode } from "../bindings/mod.ts";
 import type { SqlStatement, WriteObserver, WritingStatement } from "./api.ts";
 import type { NativeConnection, WriteHooks } from "./instance-state.ts";
 import { HookedRow } from "./row-change.ts";
@@ -93,10 +93,9 @@ export class ObservedWrites {
     this.#row = new HookedRow(connection);
     const { heap, database, number, shared } = connection;
     const { preupdate, rollback, name, module } = shared.writeHooks();
+    if (heap.exports.sqlite3_create_module(database, name, module, number) !== ResultCode.ok) throw new NoMemoryError();
     heap.exports.sqlite3_preupdate_hook(database, preupdate, number);
     heap.exports.sqlite3_rollback_hook(database, rollback, number);
-    const code = heap.exports.sqlite3_create_module(database, name, module, number);
-    assert(code === ResultCode.ok, `SQLite takes the module: ${code}`);
   }
 
   get isOn(): boolean {

@@ -13,7 +13,7 @@
  * that the cluster has refused. Whoever shows such pages must compare the schema's bytes, and call `relocate` or `forget` if they differ.
  */
 import type { Outcome } from "../../base/mod.ts";
-import { Action, type Heap, ResultCode, type SnapshotStore } from "../bindings/mod.ts";
+import { Action, type Heap, isTransientCode, ResultCode, type SnapshotStore } from "../bindings/mod.ts";
 import { ParsedTrees, type Placement } from "../placement/mod.ts";
 import { quotedName, WordReader } from "../words/mod.ts";
 import type { SqlConnection, SqlError } from "./api.ts";
@@ -37,7 +37,7 @@ const at = {
 } as const;
 
 interface Owner extends NativeConnection {
-  mustRun(sql: string): void;
+  failure(code: number): SqlError;
 }
 
 /** The schema that a connection holds in memory. Except for `load`, these calls leave no lock or snapshot behind. */
@@ -201,7 +201,9 @@ export class ParsedSchema {
     const owner = this.#owner;
     if (owner.isAborted) return ResultCode.interrupt;
     const pointer = owner.shared.bindScratch.takeText(text);
-    return pointer === 0 ? ResultCode.noMemory : owner.heap.enter(owner, () => work(pointer));
+    const code = pointer === 0 ? ResultCode.noMemory : owner.heap.enter(owner, () => work(pointer));
+    // The connection must note a transient error, because the callers take any error for an answer.
+    return isTransientCode(code) ? owner.failure(code).code : code;
   }
 }
 

@@ -15,7 +15,7 @@ export function convertLibsqlFile(
   const store = new WritableFilePages(file, pageSize, pageCount, 2 * pageCount);
   const connection = sqlite.openWriter(store, { foreignKeys: false });
   // After an error the file is discarded, so it needs no journal.
-  connection.run("PRAGMA journal_mode=OFF");
+  void connection.run("PRAGMA journal_mode=OFF");
   connection.setInterrupt(() => limit.stopReason() !== null);
   const error = adoptVectorIndexes(connection);
   connection.close();

@@ -54,7 +54,7 @@ export async function verifyAllDatabases(
     if (!image.ok) return image;
     if (!image.value.hasDatabases) return done(0);
     const connection = sqlite.openReader(await openPages({ file, ...image.value.shape }), { foreignKeys: false });
-    connection.run("BEGIN");
+    connection.mustRun("BEGIN");
     const names = textRows(connection, "SELECT name FROM sqlite_databases WHERE name NOT NULL");
     if (!names.ok) return failed(names.error.message);
     const rows = new DatabaseRows(connection);
@@ -84,7 +84,7 @@ export async function extractDatabase(
   const sqlite = await loadSqlite(wasm, { ...ports, builtIns: vectorBuiltIns });
   try {
     const connection = sqlite.openReader(await openPages(file), { foreignKeys: false });
-    connection.run("BEGIN");
+    connection.mustRun("BEGIN");
     const pages = pagesOf(new DatabaseRows(connection), name);
     if (pages === null) return failed(`there is no database ${name} in that state`);
     const { pageSize, pageCount } = pages;

@@ -51,7 +51,7 @@ export function scrub(rows: DatabaseRows, pages: DefaultDatabasePages): void {
     writtenBytes += pageSize;
   }
   // Otherwise SQLite would reuse a free page with the bytes that it has in its cache.
-  rows.connection.run("PRAGMA shrink_memory");
+  void rows.connection.run("PRAGMA shrink_memory");
   rows.isScrubbed = pgno > pageCount;
   setState(rows, rows.isScrubbed ? 0 : pgno);
 }

@@ -1,7 +1,7 @@
 import { type DatabaseIdentity, messageOf, present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
-import { type ConnectionOptions, noCounters, type SqlConnection } from "../../sql/sqlite/mod.ts";
+import { type ConnectionOptions, noCounters, type SqlConnection, UnusableConnection } from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
 import type { SchemaCache } from "./schema-cache.ts";
@@ -193,7 +193,7 @@ export function openOrUnusable<T>(open: () => T): T {
   try {
     return open();
   } catch (error) {
-    throw unusable(messageOf(error));
+    throw error instanceof UnusableConnection ? error : unusable(messageOf(error));
   }
 }
 

@@ -2,7 +2,7 @@ import { freeIfLong, type LogIndex } from "../../base/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
-import { NoMemoryError, type SqlConnection, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
+import { type SqlConnection, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { attachedPages, DatabaseRows, pagesOf } from "../databases/mod.ts";
 import { type PageVersions, PendingPages, PendingRows, SnapshotPages } from "../files/mod.ts";
 import {
@@ -23,6 +23,7 @@ import {
   failureOf,
   foreignKeysIn,
   isOpen,
+  isTimeout,
   type Job,
   RequestKeys,
   RowCapture,
@@ -124,9 +125,9 @@ export class LongWrite {
       else this.#parts.spares.push(sqlite);
     } catch (error) {
       sqlite.abandon();
-      if (!(error instanceof SqliteCrash || error instanceof NoMemoryError)) throw error;
-      const isTimeout = error instanceof StatementAborted && job.limit?.stopReason() !== "stopped";
-      attempt = isTimeout && !this.#needsWriter ? "undone" : null;
+      if (!(error instanceof SqliteCrash)) throw error;
+      const hasTimedOut = isTimeout(error) && job.limit?.stopReason() !== "stopped";
+      attempt = hasTimedOut && !this.#needsWriter ? "undone" : null;
       settleFailure(job, failureOf(job, "SQLITE_INTERRUPT", abortMessageOf(job)), true);
     }
     rows.close();
@@ -151,7 +152,7 @@ export class LongWrite {
     snapshot.target(at);
     const first = sqlite.openReader(snapshot, common);
     opened.push(first);
-    first.run("BEGIN");
+    first.mustRun("BEGIN");
     const stored = new DatabaseRows(first, null, parts.quotaReached);
     const below = pagesOf(stored, name, options.identity);
     if (below === null) return null;

@@ -50,7 +50,7 @@ export class NamedSession {
   /** Returns null if there is no such database. Throws NoMemoryError. */
   static open(name: string, at: LogIndex, parts: NamedSessionParts): NamedSession | null {
     const snapshot = begin(parts.connections, at);
-    if (snapshot === null) throw new NoMemoryError("opening the default database");
+    if (snapshot === null) throw new NoMemoryError();
     const below = pagesIn(snapshot, name, parts.connections);
     if (below === null) {
       parts.connections.give(snapshot);
@@ -219,8 +219,9 @@ export class NamedSession {
 /** Checks out a connection that pins the snapshot until it is returned to the pool. Null if out of memory. */
 function begin(connections: SnapshotConnections, at: LogIndex): SnapshotConnection | null {
   const snapshot = connections.take(at);
-  snapshot?.connection.run("BEGIN");
-  return snapshot;
+  if (snapshot === null || snapshot.connection.run("BEGIN").ok) return snapshot;
+  connections.give(snapshot);
+  return null;
 }
 
 /** Returns null if the database does not exist. On an exception, returns the connection to the pool first. */

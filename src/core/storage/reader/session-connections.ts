@@ -82,7 +82,7 @@ export class SessionConnections {
     const isKept = isReusable && generation === this.#generation && this.#sizes.idleSessionsMax > 0;
     if (isKept && (!connection.inTransaction || connection.run("ROLLBACK").ok) && connection.settings.isUntouched) {
       connection.rowIds.release();
-      if (pages.listBytes > smallListBytes) connection.run("PRAGMA shrink_memory");
+      if (pages.listBytes > smallListBytes) void connection.run("PRAGMA shrink_memory");
       given.isNew = false;
       this.#idle.push(given);
     } else connection.close();

@@ -50,7 +50,7 @@ export class SessionMemory {
     let cacheBytes = 0;
     // Measuring a connection is slow, so do it only when memory is short.
     if (this.check(connection) || this.isProcessShort) {
-      connection.run("PRAGMA shrink_memory");
+      void connection.run("PRAGMA shrink_memory");
       const use = connection.memoryUse();
       bytes += use.schemaBytes();
       cacheBytes = Math.max(0, use.cacheBytes() - smallCacheBytes);

@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
 import type { DatabaseChoice } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
-import { DatabaseRows, NamedConnection, orUnusable, SchemaCache, type ShownDatabase } from "../databases/mod.ts";
+import { DatabaseRows, NamedConnection, SchemaCache, type ShownDatabase, UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, type SnapshotPages } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { DirPorts, StatementSettings } from "../work/mod.ts";
@@ -29,7 +29,7 @@ export function showDatabase(
     if (connection.inTransaction) connection.resetState();
     return snapshot;
   }
-  if (!connection.inTransaction) connection.run("BEGIN");
+  if (!connection.inTransaction) named.rows.run("BEGIN");
   let shown = named.show(database, pages, identity);
   if (shown?.connection.isAborted === true) {
     named.close();
@@ -40,11 +40,15 @@ export function showDatabase(
 }
 
 /** Like `orUnusable`, but after a failure also closes the connection to named databases, so that it is reopened. */
-export const orDamage = <T>({ named }: SnapshotConnection, run: () => T, failed: (message: string) => T): T =>
-  orUnusable(run, (message) => {
+export function orDamage<T>({ named }: SnapshotConnection, run: () => T, failed: (message: string) => T): T {
+  try {
+    return run();
+  } catch (error) {
+    if (!(error instanceof UnusableDatabase || error instanceof NoMemoryError)) throw error;
     named.close();
-    return failed(message);
-  });
+    return failed(error.message);
+  }
+}
 
 function close({ named, connection }: SnapshotConnection): void {
   named.close();
@@ -145,7 +149,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     const idle = this.#idle.at(-1);
     if (idle !== this.#scanning) return;
     const { instanceBytes, scanBytes } = idle.connection.memoryUse();
-    if (scanBytes > 0 && instanceBytes + scanBytes > 0.95 * softHeapBytes) idle.connection.run("PRAGMA shrink_memory");
+    if (scanBytes > 0 && instanceBytes + scanBytes > 0.95 * softHeapBytes)
+      void idle.connection.run("PRAGMA shrink_memory");
   }
 
   /** Returns `taken`, or a replacement if the watchdog has aborted it. Null if there is no memory for a replacement. */

@@ -69,9 +69,9 @@ export function create(target: NewDatabase, object: SchemaObject, sql: string = 
   const { connection } = target;
   const [verb] = eachToken(sql);
   if (nameOf(verb) !== "create" || connection.hasTable(object.name)) return [];
-  connection.run("PRAGMA writable_schema=ON");
+  void connection.run("PRAGMA writable_schema=ON");
   const created = connection.read(sql, () => undefined);
-  connection.run("PRAGMA writable_schema=OFF");
+  void connection.run("PRAGMA writable_schema=OFF");
   if (!created.ok) {
     const simpler = object.type === "table" ? withoutUnknownFunction(sql, created.error.message) : sql;
     return simpler === sql ? [notCreated(object, created.error.message)] : create(target, object, simpler);
@@ -126,7 +126,7 @@ function refill(target: NewDatabase, object: SchemaObject): readonly string[] {
   const endings = innerEndings(object.sql) ?? [];
   for (const ending of endings) {
     const table = quotedName(`${object.name}_${ending}`);
-    target.connection.run(`CREATE TABLE ${saved(ending)} AS SELECT * FROM ${table}; DROP TABLE ${table}`);
+    void target.connection.run(`CREATE TABLE ${saved(ending)} AS SELECT * FROM ${table}; DROP TABLE ${table}`);
   }
   const refusal = create(target, object);
   const fill = moduleOf(object.sql) === "fts5" ? refillSearch : refillBoxes;
@@ -135,7 +135,7 @@ function refill(target: NewDatabase, object: SchemaObject): readonly string[] {
     const table = quotedName(`${object.name}_${ending}`);
     const action =
       refusal.length > 0 ? `ALTER TABLE ${saved(ending)} RENAME TO ${table}` : `DROP TABLE ${saved(ending)}`;
-    target.connection.run(action);
+    void target.connection.run(action);
   }
   return findings;
 }
@@ -143,7 +143,7 @@ function refill(target: NewDatabase, object: SchemaObject): readonly string[] {
 function refillSearch({ connection }: NewDatabase, { name, sql }: SchemaObject): readonly string[] {
   if (contentOf(sql) === "") return [`missing: all rows of the contentless full-text index ${name}`];
   for (const ending of ["config", "content"])
-    connection.run(`INSERT OR IGNORE INTO ${quotedName(`${name}_${ending}`)} SELECT * FROM ${saved(ending)}`);
+    void connection.run(`INSERT OR IGNORE INTO ${quotedName(`${name}_${ending}`)} SELECT * FROM ${saved(ending)}`);
   const rebuilt = connection.run(`INSERT INTO ${quotedName(name)}(${quotedName(name)}) VALUES('rebuild')`);
   return [
     rebuilt.ok
@@ -168,7 +168,7 @@ function refillBoxes(target: NewDatabase, { name, sql }: SchemaObject): readonly
   const leaves = `SELECT data FROM ${saved("node")} WHERE (nodeno = 1 AND substr(data, 1, 2) = x'0000')
     OR nodeno IN (${named} UNION SELECT nodeno FROM ${saved("parent")} WHERE parentnode IN (${parents}))`;
   let count = 0;
-  target.connection.read(leaves, (row) => {
+  void target.connection.read(leaves, (row) => {
     const node = row.columnBytes(0).slice();
     const view = new DataView(node.buffer);
     const coordinate = (at: number): Value => (isInteger ? view.getInt32(at) : view.getFloat32(at));
@@ -180,7 +180,7 @@ function refillBoxes(target: NewDatabase, { name, sql }: SchemaObject): readonly
   });
   const assignments = extras.map((extra, nth) => `${columns[boxColumns.length + nth]} = kept.${extra}`);
   if (extras.length > 0)
-    target.connection.run(
+    void target.connection.run(
       `UPDATE ${quotedName(name)} AS box SET ${assignments.join()} FROM ${saved("rowid")} AS kept WHERE kept.rowid = box.${columns[0]}`,
     );
   return [`uncertain: the R-tree ${name} was rebuilt with ${count} rows, and may lack rows or auxiliary values`];

@@ -1,20 +1,11 @@
 import { assert, failed, freeIfLong, type LogIndex, type Outcome, type Verified } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
-import { hasNamedDatabases } from "../databases/mod.ts";
 import { CommitMarkFile, DivergenceError, readReceipts, removeBase, Storage, sumsNameOf } from "../files/mod.ts";
 import type { EngineData, FromEngine, MessageHandlers, ThreadPorts, ToEngine } from "../work/mod.ts";
-import {
-  handleMessage,
-  hasMoreAppends,
-  isImageName,
-  isLeftover,
-  losesDatabases,
-  SqliteRecycler,
-  unpackRequests,
-} from "../work/mod.ts";
+import { handleMessage, hasMoreAppends, isImageName, isLeftover, SqliteRecycler, unpackRequests } from "../work/mod.ts";
 import { type GroupResult, GroupRunner } from "./group-runner.ts";
-import { withPresentState } from "./image-state.ts";
+import { prepareImage } from "./image-state.ts";
 import { LogTail, type Written } from "./log-tail.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
@@ -166,9 +157,9 @@ export class EngineWorker {
         if (appended.ok) this.#executed({ jobId, term, settings: appended.value });
         else post({ type: "install-refused", jobId, reason: appended.error });
       },
-      install: ({ jobId, term, image, hasDatabases = false, isContinuation = false }) => {
-        const isRefused = !hasDatabases && hasNamedDatabases(writer.connection);
-        const ready = isRefused ? failed(losesDatabases) : withPresentState(writer, this.#parts, image, isContinuation);
+      install: (message) => {
+        const { jobId, term, image } = message;
+        const ready = prepareImage(writer, this.#parts, message);
         writer.close();
         const appended = ready.ok ? storage.appendImage(term, ready.value) : ready;
         if (appended.ok) return this.#executed({ jobId, term, frames: [appended.value] });

@@ -1,8 +1,8 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeErrors, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import type { GroupRunResult, TransactionScope } from "../../sql/results/mod.ts";
-import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
+import { type GroupRunResult, hranaSqlError, type TransactionScope } from "../../sql/results/mod.ts";
+import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, UnusableConnection } from "../../sql/sqlite/mod.ts";
 import type { Storage, TransactionChanges } from "../files/mod.ts";
 import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
@@ -15,6 +15,7 @@ import {
   foreignKeysIn,
   hasHugeBody,
   isolate,
+  isTimeout,
   type Job,
   mayRestart,
   packJob,
@@ -136,7 +137,7 @@ export class GroupRunner {
   #finish(group: Group): GroupResult | null {
     const { jobs, frames, answers } = group;
     try {
-      while (group.from < jobs.length) {
+      while (jobs.some((job) => isOpen(job.state))) {
         const end = this.#runStretch(group);
         if (end.type === "done") group.from = end.next;
       }
@@ -165,7 +166,7 @@ export class GroupRunner {
     return returned.length === 0 ? results : { ...results, returned };
   }
 
-  /** Rolls back the stretch in which SQLite crashed. Rethrows the crash if no request can be blamed for it. */
+  /** Rolls back the stretch in which SQLite crashed. */
   #undoCrashed(group: Group, crash: SqliteCrash): void {
     const { jobs, running } = group;
     this.#storage.discardPending();
@@ -174,22 +175,25 @@ export class GroupRunner {
       group.running = null;
       return;
     }
-    // The crash happened in a COMMIT shared by several requests. Rerun each with its own COMMIT to find the cause.
+    // The crash happened in work that several requests share, such as their COMMIT. Rerun each by itself to find the cause.
     const suspects = jobs.filter((job) => job.limit !== null && mayShare(job.state));
-    if (suspects.length === 0) throw crash;
     for (const job of suspects) isolate(job);
+    const next = suspects.length === 0 ? jobs.find((job) => isOpen(job.state)) : undefined;
+    if (next !== undefined && mayShare(next.state)) isolate(next);
+    else if (next !== undefined) this.#failCrashed(next, crash);
   }
 
   #failCrashed(job: Job, crash: SqliteCrash): void {
-    const isAborted = crash instanceof StatementAborted;
+    const isAborted = isTimeout(crash);
     const { parts } = job.body;
-    const place = parts === undefined ? 0 : (this.#writer.named.runner ?? this.#writer.runner).batchIndex;
+    const place = this.#writer.batchIndex;
     const message = isAborted ? abortMessageOf(job) : `${crash.message}; nothing of this request was written`;
     if (job.limit?.isDisplaced || (isAborted && job.limit?.stopReason() === "stopped")) settle(job, stoppedResult);
     // Queued writes (`BatchLimit`) and requests with a `db_timeout` get their full time limit only when they run alone.
     else if (isAborted && mayShare(job.state) && (parts !== undefined || job.groupAttempt !== null)) isolate(job);
-    else if (parts === undefined)
-      settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message), true);
+    // Other requests may have caused the shortage.
+    else if (crash instanceof UnusableConnection && mayShare(job.state)) isolate(job);
+    else if (parts === undefined) settleFailure(job, failureOf(job, codeOf(crash), message), true);
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
     else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
     // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
@@ -250,7 +254,7 @@ export class GroupRunner {
 
   #beginShared(foreignKeys: boolean | null): SharedTransaction {
     this.#writer.connection.setForeignKeys(foreignKeys);
-    this.#beginTransaction();
+    this.#writer.connection.mustRun("BEGIN");
     return { foreignKeys, isSlow: false };
   }
 
@@ -280,7 +284,7 @@ export class GroupRunner {
     if (limit === null) return;
     this.#writer.connection.setForeignKeys(foreignKeysFor(job));
     // A named database's pages are rows, which may only be written inside a transaction of the default database.
-    if (isNested(job)) this.#beginTransaction();
+    if (isNested(job)) this.#writer.connection.mustRun("BEGIN");
     const outcome = this.#runJob(job, group, "alone", limit);
     assert(outcome.type !== "move", "a request by itself is judged");
     const isUndone = job.result.type === "stopped" || outcome.type === "undone";
@@ -291,11 +295,6 @@ export class GroupRunner {
     }
     if (isUndone || !isOpen(job.state)) this.#undo(group.before);
     else this.#append([job], group);
-  }
-
-  #beginTransaction(): void {
-    const begun = this.#writer.connection.run("BEGIN");
-    assert(begun.ok, `BEGIN works: ${begun.ok ? "" : begun.error.message}`);
   }
 
   /**
@@ -391,6 +390,11 @@ export class GroupRunner {
     else settle(job, stoppedResult);
     return null;
   }
+}
+
+function codeOf(crash: SqliteCrash): string {
+  if (crash instanceof UnusableConnection) return hranaSqlError(crash).code;
+  return isTimeout(crash) ? "SQLITE_INTERRUPT" : "SQLITE_ERROR";
 }
 
 /** Marks the write at `place` as failed without running. If the batch has a time limit per write, the later writes are deferred. */

@@ -2,21 +2,45 @@ import { done, failed, type Outcome, present } from "../../base/mod.ts";
 import { FileError, type FileHandle } from "../../ports/mod.ts";
 import { keepLeases, leasesIn } from "../../sql/dump/mod.ts";
 import { markedQuery } from "../../sql/request/mod.ts";
-import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
-import { carryOut, copyTokens, DatabaseRows, DefaultDatabasePages, UnusableDatabase } from "../databases/mod.ts";
+import { type SqlConnection, UnusableConnection, type WritablePageStore } from "../../sql/sqlite/mod.ts";
+import {
+  carryOut,
+  copyTokens,
+  DatabaseRows,
+  DefaultDatabasePages,
+  hasNamedDatabases,
+  UnusableDatabase,
+} from "../databases/mod.ts";
 import { type CheckedImage, SumsWriter, sumsChecksum } from "../files/mod.ts";
-import type { DirPorts } from "../work/mod.ts";
+import { type DirPorts, losesDatabases, type ToEngine } from "../work/mod.ts";
 import { leaseCarrier } from "./named-leases.ts";
 import type { Writer } from "./writer.ts";
 
+type Install = Extract<ToEngine, { type: "install" }>;
+
 /** Limits the triggers and cascades of the default database's leases, as in an expiry. */
 const limitMs = 60_000;
+
+/** Returns the image as it is to be logged, or why it can't replace the database. The writer must be closed afterwards. */
+export function prepareImage(writer: Writer, ports: DirPorts, install: Install): Outcome<CheckedImage> {
+  const { image, hasDatabases = false, isContinuation = false } = install;
+  try {
+    // A shortage must not pass for damage, after which the load would go on without the named databases, tokens or leases.
+    writer.connection.transientErrors.watch();
+    if (!hasDatabases && hasNamedDatabases(writer.connection)) return failed(losesDatabases);
+    return withPresentState(writer, ports, image, isContinuation);
+  } catch (error) {
+    if (!(error instanceof UnusableDatabase || error instanceof UnusableConnection || error instanceof FileError))
+      throw error;
+    return failed(`the cluster's tokens and leases can't be added to the file: ${error.message}`);
+  }
+}
 
 /**
  * Writes the cluster's present tokens and leases into a file that is about to replace the database, so that an old backup revives none. A
  * second log entry would not do, because a new leader might have only the first. After an error the file is unusable.
  */
-export function withPresentState(
+function withPresentState(
   writer: Writer,
   ports: DirPorts,
   image: CheckedImage,
@@ -26,8 +50,9 @@ export function withPresentState(
   const file = ports.files.open(`${ports.dir}/${image.file}`, "create");
   const pages = new ImageStore(file, image);
   const store = new DefaultDatabasePages(pages);
-  let connection = writer.openOther(Number.POSITIVE_INFINITY, store);
+  let connection: SqlConnection | null = null;
   try {
+    connection = writer.openOther(Number.POSITIVE_INFINITY, store);
     const loaded = new DatabaseRows(connection);
     const marked = new Set([writer.connection, connection].flatMap((all) => all.firstColumn(markedQuery)));
     // The erasure of a named database relies on its earlier pages having been overwritten.
@@ -42,23 +67,22 @@ export function withPresentState(
       if (leaseCarrier(writer, current, database)(loaded) === null)
         carryOut(loaded, { type: "mark", database, hasLeases: true }, store);
     loaded.run("COMMIT");
+    for (const used of [writer.connection, connection]) used.transientErrors.requireReported();
     if (keepsOwnLeases) return done(pages.finish(ports));
     connection.close();
     connection = writer.openOther(limitMs);
     const leases = leasesIn(connection);
+    connection.transientErrors.requireReported();
     // An aborted statement leaves its connection unusable.
     const attempt = (hasActions: boolean): string | null => {
-      connection.close();
+      connection?.close();
       connection = writer.openOther(limitMs, store);
       return keepLeases(connection, leases, hasActions);
     };
     const fault = attempt(true) && attempt(false);
     return fault === null ? done(pages.finish(ports)) : failed(fault);
-  } catch (error) {
-    if (!(error instanceof UnusableDatabase || error instanceof FileError)) throw error;
-    return failed(`the cluster's tokens and leases can't be added to the file: ${error.message}`);
   } finally {
-    connection.close();
+    connection?.close();
     file.close();
   }
 }

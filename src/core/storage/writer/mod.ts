@@ -1,7 +1,7 @@
 /** storage/writer: runs writes and logs their pages, in the engine thread or inline. */
 export type { DirectEffect, DirectWrite } from "../../sql/executor/mod.ts";
 export type { InlineWriter, InlineWriterOptions } from "./inline-writer.ts";
-export { abortMessageOf, createJob, failureOf, foreignKeysIn, type Job, settleFailure } from "./job.ts";
+export { abortMessageOf, createJob, failureOf, foreignKeysIn, isTimeout, type Job, settleFailure } from "./job.ts";
 export { isOpen } from "./job-state.ts";
 export { RequestKeys } from "./request-keys.ts";
 export { RowCapture } from "./row-capture.ts";

@@ -19,7 +19,9 @@ export function leaseCarrier(
     const pages = new DatabasePages(rows, { ...database, limits });
     const connection = openOrUnusable(() => opener.openOther(Math.min(limitMs, limits.timeoutMs || limitMs), pages));
     try {
-      return use(connection);
+      const result = use(connection);
+      connection.transientErrors.requireReported();
+      return result;
     } finally {
       connection.close();
       pages.clearTrunks();

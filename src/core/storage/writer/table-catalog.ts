@@ -74,7 +74,7 @@ export class TableCatalog {
   /** Whether the schema version has changed since the last call. */
   hasNewVersion(connection: SqlConnection): boolean {
     const before = this.version;
-    connection.read(`PRAGMA ${this.schema}.schema_version`, (row) => {
+    void connection.read(`PRAGMA ${this.schema}.schema_version`, (row) => {
       this.version = row.columnNumber(0);
     });
     return this.version !== before;

@@ -75,6 +75,11 @@ export class Writer {
     return this.#get().named;
   }
 
+  /** Index, within its batch, of the queued write that ran last. It doesn't call SQLite, which may have crashed. */
+  get batchIndex(): number {
+    return (this.#opened?.named.runner ?? this.#opened?.runner)?.batchIndex ?? 0;
+  }
+
   /** What clients can see of earlier statements, such as `last_insert_rowid()`. Null if there is nothing. */
   get counters(): ChangeCounters | null {
     return this.#opened?.connection.counters() ?? this.#past;
@@ -105,6 +110,7 @@ export class Writer {
       store instanceof DatabasePages
         ? this.#sqlite.openSession(store, { ...this.#options, ...options, isShared: true })
         : this.#sqlite.openWriter(store, options);
+    connection.transientErrors.watch("shortages");
     let dueMs = this.#parts.clock.monotonicMs() + limitMs;
     connection.setInterrupt((isWatchdog) => {
       const isDue = this.#parts.clock.monotonicMs() > dueMs;

@@ -375,8 +375,8 @@ test("a main-thread transaction can still move to a worker if its deadline passe
   // The first readings set the deadline, which has passed at all later ones.
   const time = vi.spyOn(clock, "monotonicMs");
   time.mockImplementation(() => clock.passedMs + (time.mock.calls.length > 3 ? 25 : 0));
-  expect(send("INSERT INTO captured0 VALUES(1)")?.type).toBe("done");
+  expect(send("INSERT INTO captured0 VALUES(1)")?.type).toBe("stopped");
   time.mockRestore();
-  expect(send("COMMIT")?.type).toBe("stopped");
-  expect(quick.sessions.takeOut(1).record?.statements).toHaveLength(3);
+  // The worker replays the two reads, and then runs the INSERT.
+  expect(quick.sessions.takeOut(1).record?.statements).toHaveLength(2);
 });
