@@ -10,7 +10,7 @@ import {
   textsLengthMax,
 } from "../../sql/request/mod.ts";
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
-import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
+import { readTransactionVerb, type TransactionVerb, WordReader } from "../../sql/words/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
 import { type ClientRequest, type Pause, withTexts } from "./client-message.ts";
 import { bufferResponse, cursorEnd, ResponseText, responseTooLarge } from "./response-text.ts";
@@ -37,8 +37,8 @@ const errorHead = '{"type":"error","error":';
 
 /** Size of a cursor's entries in one response, after which no more are added. */
 const entriesLengthMax = 1024 * 1024;
-/** Longest request in which a COMMIT or ROLLBACK is recognised after the transaction was lost. */
-const endingBytesMax = 64 * 1024;
+/** Longest request in which a BEGIN, COMMIT or ROLLBACK is recognised after the transaction was lost. */
+const verbBytesMax = 64 * 1024;
 
 const encoder = new TextEncoder();
 
@@ -58,7 +58,7 @@ export class SocketStream {
   #cursor: ResponseText | null = null;
   /** IDs of the SQL texts that are stored on the stream itself (`#storeTexts`). */
   #textIds: readonly unknown[] = [];
-  /** The error with which the server has ended the transaction, or has lost temporary objects. Requests get it until a COMMIT or ROLLBACK. */
+  /** The error with which the server has ended the transaction, or has lost temporary objects. Requests get it until a COMMIT, ROLLBACK or BEGIN. */
   #lost: string | null = null;
 
   constructor(run: RunBody, pause: Pause, responseBytesMax: number) {
@@ -107,6 +107,7 @@ export class SocketStream {
     if (isCursor) await this.#closeCursor();
     const inlined = texts.size === 0 ? request.json : await withTexts(request.json, texts, textsLengthMax, this.#pause);
     const json = inlined ?? request.json;
+    if (this.#lost !== null && verbIn(json) === "begin") this.#lost = null;
     if (this.#lost !== null) return this.#afterLoss(json, this.#lost);
     const refusal =
       inlined === null || this.#textIds.length > 0 ? await this.#storeTexts(inlined ? noTexts : texts) : null;
@@ -156,10 +157,10 @@ export class SocketStream {
 
   /** Handles a request in a transaction that the server has ended. */
   #afterLoss(request: Uint8Array, lost: string): SocketResponse {
-    const ending = endingIn(request);
-    if (ending !== null) this.#lost = null;
+    const verb = verbIn(request);
+    if (verb === "commit" || verb === "rollback") this.#lost = null;
     // Nothing is left to roll back.
-    return ending === "rollback" ? done(rolledBack) : failed(lost);
+    return verb === "rollback" ? done(rolledBack) : failed(lost);
   }
 
   /** Returns the reply to a request that has failed as a whole. The status 400 ends the stream's state, except for its settings. */
@@ -229,12 +230,12 @@ const responseTo = (type: string): SocketResponse => done(JSON.stringify({ type 
 
 const rolledBack = JSON.stringify({ type: "execute", result: emptyResult });
 
-/** Returns how a request ends its transaction, or null if it doesn't. */
-function endingIn(request: Uint8Array): "commit" | "rollback" | null {
-  if (request.length > endingBytesMax) return null;
+/** Returns how a request begins or ends a transaction, or null if it doesn't. */
+function verbIn(request: Uint8Array): TransactionVerb["type"] | null {
+  if (request.length > verbBytesMax) return null;
   const { type, stmt } = JSON.parse(textOf(request));
   if (type !== "execute" || typeof stmt?.sql !== "string") return null;
   const sql = encoder.encode(stmt.sql);
   const verb = readTransactionVerb(sql);
-  return verb === null || verb.type === "begin" || !new WordReader(sql, verb.end).isAtEnd ? null : verb.type;
+  return verb === null || !new WordReader(sql, verb.end).isAtEnd ? null : verb.type;
 }

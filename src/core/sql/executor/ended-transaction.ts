@@ -1,15 +1,15 @@
 /**
- * Answers a COMMIT or ROLLBACK whose session no longer exists, but whose transaction is known to have ended in just that way. The drivers
- * for Python and Rust replace their baton only after a success, so an error would leave their connection unusable.
+ * Handles a COMMIT or ROLLBACK whose session no longer exists, but whose transaction is known to have ended in just that way, and the BEGIN
+ * of the next one. The drivers for Python and Rust replace their baton only after a success, so an error would leave their connection unusable.
  */
-import { encodeBaton, type HranaRequest, newStream, parseHrana, settingsIn } from "../request/mod.ts";
+import { encodeBaton, type HranaRequest, newStream, parseHrana, settingsIn, textOf } from "../request/mod.ts";
 import { type BodyFormat, emptyResult, type JsonReply } from "../results/mod.ts";
-import { readTransactionVerb, WordReader } from "../words/mod.ts";
+import { readTransactionVerb, type TransactionVerb, WordReader } from "../words/mod.ts";
 
 type Ending = "commit" | "rollback";
 
-/** The main thread parses these bodies, so it takes a longer one to have more than a ROLLBACK. */
-const rollbackBytesMax = 64 * 1024;
+/** The main thread parses these bodies, so it refuses a longer one, whatever it begins with. */
+const parsedBytesMax = 64 * 1024;
 
 const description = { params: [], cols: [], is_explain: false, is_readonly: true };
 const cursorEntries = [
@@ -18,14 +18,27 @@ const cursorEntries = [
   { type: "replication_index", replication_index: null },
 ];
 
+interface StreamRequest {
+  readonly format: BodyFormat;
+  readonly body: Uint8Array;
+}
+
+/** Returns the body for a new stream with the same settings if the request starts with a BEGIN, or else null. */
+export function bodyAfterRollback(baton: string, { format, body }: StreamRequest): Uint8Array<ArrayBuffer> | null {
+  const settings = settingsIn(baton);
+  if ((format !== "pipeline" && format !== "cursor") || body.length > parsedBytesMax || settings === null) return null;
+  const parsed = parseHrana(format, body, newStream);
+  const [first] = parsed.ok ? parsed.value.statements : [];
+  if (first === undefined || readTransactionVerb(first.sql)?.type !== "begin") return null;
+  const text = textOf(body);
+  const renewed = text.replace(JSON.stringify(baton), () => JSON.stringify(encodeBaton({ ...newStream, settings })));
+  return renewed === text ? null : new TextEncoder().encode(renewed);
+}
+
 /** Returns the reply to a request that asks for nothing but the transaction's `ending`, or null if the request has to be refused. */
-export function replyAfterEnd(
-  ending: Ending,
-  baton: string,
-  { format, body }: { readonly format: BodyFormat; readonly body: Uint8Array },
-): JsonReply | null {
+export function replyAfterEnd(ending: Ending, baton: string, { format, body }: StreamRequest): JsonReply | null {
   if (format !== "pipeline" && format !== "cursor") return null;
-  if (ending === "rollback" && body.length > rollbackBytesMax) return null;
+  if (ending === "rollback" && body.length > parsedBytesMax) return null;
   const parsed = parseHrana(format, body, newStream);
   if (!parsed.ok) return null;
   const { statements, isClosed } = parsed.value;
@@ -64,7 +77,7 @@ function responseTo(request: HranaRequest, ending: Ending): object | null {
     case "sequence":
       return isOnly(ending, request.sql) ? { type } : null;
     case "describe":
-      return isOnly(ending, request.sql) ? { type, result: description } : null;
+      return isOnly(ending, request.sql) || isOnly("begin", request.sql) ? { type, result: description } : null;
     case "get_autocommit":
       return { type, is_autocommit: true };
     case "close":
@@ -75,7 +88,7 @@ function responseTo(request: HranaRequest, ending: Ending): object | null {
   }
 }
 
-function isOnly(ending: Ending, sql: Uint8Array): boolean {
+function isOnly(type: TransactionVerb["type"], sql: Uint8Array): boolean {
   const verb = readTransactionVerb(sql);
-  return verb?.type === ending && new WordReader(sql, verb.end).isAtEnd;
+  return verb?.type === type && new WordReader(sql, verb.end).isAtEnd;
 }

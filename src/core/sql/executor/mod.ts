@@ -1,7 +1,7 @@
 /** sql/executor: runs the statements of a request by the rules of rqlite or Hrana. */
 export { analyse } from "./analyse.ts";
 export * from "./direct-runner.ts";
-export { replyAfterEnd } from "./ended-transaction.ts";
+export { bodyAfterRollback, replyAfterEnd } from "./ended-transaction.ts";
 export {
   HranaSession,
   lostStep,
