@@ -13,6 +13,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { z } from "zod";
+import { seriesNamed } from "../../test/simulation/fault-points/series.ts";
 import { mutants } from "../../test/simulation/mutants/mutants.ts";
 import {
   buildChecks,
@@ -91,6 +92,13 @@ const mutantSteps = Array.from({ length: mutantParts }, (_, part) => {
   return command(`mutants ${part + 1}`, "nice", "-n", "19", ...search);
 });
 
+const seriesParts = 4;
+const seriesPerPart = Math.ceil(seriesNamed("core").length / seriesParts);
+const faultPointSteps = Array.from({ length: seriesParts }, (_, part) => {
+  const seeds = [`--from=${1 + part * seriesPerPart}`, `--seeds=${seriesPerPart}`];
+  return script(`fault points ${part + 1}`, "stress/sim", "--fault-points=core", "--jobs=2", ...seeds);
+});
+
 /** These steps run the tests at 64 MB too, to compare the memory. */
 const atOneGigabyte = (file: string): Step =>
   files(`1 GB: ${file}`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${file}`);
@@ -129,6 +137,16 @@ const lastSteps: readonly Step[] = [
   script("fresh seeds with guests", "stress/sim", "--guests", "--jobs=2", "--minutes=1", `--from=${seed}`),
   script("fresh seeds on slow links", "stress/sim", "--slow-links", "--jobs=2", "--minutes=1", `--from=${seed}`),
   script("fresh seeds beside plain SQLite", "stress/sim", "--sql", "--jobs=2", "--minutes=5", `--from=${seed}`),
+  ...faultPointSteps,
+  script(
+    "fresh fault points",
+    "stress/sim",
+    "--fault-points=",
+    "--points=20",
+    "--jobs=2",
+    "--minutes=5",
+    `--from=${seed}`,
+  ),
   script("fresh seeds", "stress/sim", "--jobs=2", "--minutes=3", `--from=${seed}`),
 ];
 

@@ -7,6 +7,8 @@
  *   --minutes M            as many seeds as fit into the time
  *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
  *   --sql                  compares generated SQL with plain SQLite instead. With --seed, it shrinks a failure to a short script
+ *   --fault-points WORDS   fails the nth operation of short writes instead, for every n. Each seed is one scenario with one fault, and all
+ *                          whose names have these words run: "" for all. --points P tries only about P values of n in each
  *   --slow-links           runs clusters on slow links with NATs and absent members, instead of the usual workloads and faults
  *   --guests               runs hubs with honest, slow and lying guests instead
  *   --replace-often        replaces a member every few seconds, often with an empty disk
@@ -33,6 +35,7 @@
  */
 import { parseArgs } from "node:util";
 import { disasterNamed } from "../../test/simulation/disaster-names.ts";
+import { seriesNamed } from "../../test/simulation/fault-points/series.ts";
 import { Coverage } from "../../test/simulation/harness/coverage.ts";
 import { buildSimulator } from "../../test/simulation/mutants/build-simulator.ts";
 import { catchMutant, rememberCatch } from "../../test/simulation/mutants/catch-mutant.ts";
@@ -53,6 +56,8 @@ const { values, positionals } = parseArgs({
     voters: { type: "string" },
     replicas: { type: "string" },
     sql: { type: "boolean", default: false },
+    "fault-points": { type: "string" },
+    points: { type: "string" },
     guests: { type: "boolean", default: false },
     "slow-links": { type: "boolean", default: false },
     "replace-often": { type: "boolean", default: false },
@@ -78,10 +83,13 @@ const { values, positionals } = parseArgs({
 });
 const jobs = Number(values.jobs ?? 1);
 const numberOrNull = (text: string | undefined): number | null => (text === undefined ? null : Number(text));
+const words = values["fault-points"];
+const faultPoints = words === undefined ? null : { words, pointsEach: numberOrNull(values.points) };
 const overrides = {
   voters: numberOrNull(values.voters),
   replicas: numberOrNull(values.replicas),
   ...(values.sql && { comparison: { shrinks: values.seed !== undefined } }),
+  ...(faultPoints && { faultPoints }),
   hasSlowLinks: values["slow-links"],
   hasGuests: values.guests,
   replacesOften: values["replace-often"],
@@ -107,7 +115,8 @@ process.exitCode = (values.mutants ? await huntMutants() : await runRange()) ? 0
 
 async function runRange(): Promise<boolean> {
   const minutes = values.minutes === undefined ? Number.POSITIVE_INFINITY : Number(values.minutes);
-  const countDefault = values.minutes === undefined ? 100 : Number.MAX_SAFE_INTEGER;
+  const usualCount = values.minutes === undefined ? 100 : Number.MAX_SAFE_INTEGER;
+  const countDefault = faultPoints === null ? usualCount : seriesNamed(faultPoints.words).length;
   const first = Number(values.seed ?? values.from ?? 1);
   const count = values.seed === undefined ? Number(values.seeds ?? countDefault) : 1;
   const coverage = new Coverage();
@@ -151,7 +160,7 @@ async function runRange(): Promise<boolean> {
       .join("\n"),
   );
   const missed = sometimes.filter((name) => coverage.count(name) === 0);
-  if (missed.length > 0 && !overrides.hasSlowLinks && !values.guests && !values.sql)
+  if (missed.length > 0 && !overrides.hasSlowLinks && !values.guests && !values.sql && !faultPoints)
     console.log(`never reached: ${missed.join(", ")}`);
   console.log(
     `${seeds} seeds, ${operations} operations, ${entries} entries, ${simulated.toFixed(0)} simulated seconds in ${seconds.toFixed(0)} s ` +
@@ -164,7 +173,7 @@ async function runRange(): Promise<boolean> {
 /** Returns the command that repeats one seed of this run. Without the run's other flags, the seed would generate another history. */
 function commandFor(seed: number): string {
   const { seed: _seed, seeds: _seeds, from: _from, minutes: _minutes, jobs: _jobs, ...kept } = values;
-  const flags = Object.entries({ ...kept, trace: !values.sql }).flatMap(([name, given]) =>
+  const flags = Object.entries({ ...kept, trace: !values.sql && !faultPoints }).flatMap(([name, given]) =>
     [given].flat().flatMap((value) => {
       if (typeof value === "string") return [`--${name} ${JSON.stringify(value)}`];
       return value ? [`--${name}`] : [];

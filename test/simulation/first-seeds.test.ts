@@ -1,5 +1,6 @@
 /** A few seeds for `npm test`. CI runs more of them, in test/e2e/simulation. */
 import { expect, test } from "vitest";
+import { sampleSeries } from "./fault-points/sample.ts";
 import { buildSimulator } from "./mutants/build-simulator.ts";
 import type { SeedResult } from "./seed-runner.ts";
 import { runInProcess } from "./sim-process.ts";
@@ -20,4 +21,10 @@ test("the generated SQL of three seeds gets the answers of plain SQLite", { time
   const { failures, statementCount } = await compareSeeds({ first: 1, count: 3, checksDeterminism: false });
   expect(failures).toEqual([]);
   expect(statementCount).toBeGreaterThan(3000);
+});
+
+test("a write that meets a limit or a shortage gets a true answer, at a sample of its points", async () => {
+  const { failures, pointCount } = await sampleSeries(1, 30, 6);
+  expect(failures).toEqual([]);
+  expect(pointCount).toBeGreaterThan(100);
 });

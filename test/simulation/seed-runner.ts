@@ -1,4 +1,6 @@
 import { Inspector } from "./checks/inspector.ts";
+import { installFaults } from "./fault-points/injection.ts";
+import { runSeries } from "./fault-points/run-series.ts";
 import { releaseCombinedSignals } from "./harness/combined-signals.ts";
 import { formatLine, Trace } from "./harness/trace.ts";
 import { forgetSqliteUsers, startWasmAtOnce } from "./harness/wasm.ts";
@@ -37,6 +39,7 @@ let keptBytes = 0;
 
 /** Runs seeds one after the other. Calls `report` after each. */
 export async function runSeeds(range: SeedRange, report: (result: SeedResult) => void): Promise<void> {
+  if (range.overrides.faultPoints !== undefined) installFaults();
   startWasmAtOnce();
   const inspector = await Inspector.start();
   const startedMs = performance.now();
@@ -68,9 +71,12 @@ async function runOne(
 ): Promise<SeedResult> {
   const show = shows === "nothing" ? null : (line: Parameters<typeof formatLine>[0]) => console.log(formatLine(line));
   const trace = new Trace(show, shows === "all");
-  const { comparison } = overrides;
-  const run = (into: Trace): Promise<SeedReport> =>
-    comparison === undefined ? runSeed(seed, into, inspector, overrides) : compareSeed(seed, into, comparison.shrinks);
+  const { comparison, faultPoints } = overrides;
+  const run = (into: Trace): Promise<SeedReport> => {
+    if (comparison !== undefined) return compareSeed(seed, into, comparison.shrinks);
+    if (faultPoints !== undefined) return runSeries(seed, into, faultPoints);
+    return runSeed(seed, into, inspector, overrides);
+  };
   const cpu = process.cpuUsage();
   const { coverage, ...result } = await run(trace);
   const cpuMs = process.cpuUsage(cpu).user / 1000;
@@ -80,7 +86,7 @@ async function runOne(
     const message = `the digests of two runs are ${result.digest} and ${digest}`;
     if (digest !== result.digest) violation ??= { property: "a seed decides everything", message };
   }
-  const needsTimeline = violation !== null && shows === "nothing" && comparison === undefined;
+  const needsTimeline = violation !== null && shows === "nothing" && (comparison ?? faultPoints) === undefined;
   const timeline = needsTimeline ? trace.lines.slice(-timelineLines).map(formatLine) : [];
   return { ...result, violation, coverage: coverage.entries(), cpuMs, timeline };
 }

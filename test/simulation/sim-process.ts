@@ -33,14 +33,15 @@ const mallocTunables = Object.entries({
 /** A process grows by about 100 MB with each seed, outside of the heap that V8 collects, so a long run would exhaust the machine. */
 const usualSeedsPerProcess = 20;
 /** These clusters are small, and a new process runs at half its speed for the first seeds. */
-const comparisonsPerProcess = 100;
+const smallSeedsPerProcess = 100;
 
 type Listener = (result: SeedResult) => "go on" | "stop";
 
 /** Runs seeds in separate processes, one after another. Other output of the processes is printed. */
 export async function runInProcess(program: string, range: SeedRange, hear: Listener): Promise<void> {
   const startedMs = performance.now();
-  const seedsPerProcess = range.overrides.comparison ? comparisonsPerProcess : usualSeedsPerProcess;
+  const { comparison, faultPoints } = range.overrides;
+  const seedsPerProcess = (comparison ?? faultPoints) ? smallSeedsPerProcess : usualSeedsPerProcess;
   for (let done = 0; done < range.count; done += seedsPerProcess) {
     const msMax = range.msMax - (performance.now() - startedMs);
     const part = {

@@ -6,7 +6,24 @@ const Config = { getAllocator: 5, lookaside: 13 };
 /** As a pointer, four of these bytes lie beyond any memory, so that following it traps. */
 const poison = 0xdd;
 
-type Method = (...values: number[]) => number;
+export type Method = (...values: number[]) => number;
+
+function requireAccepted(code: number): void {
+  if (code !== 0) throw new Error(`expected an instance that is not initialized, found the code ${code}`);
+}
+
+/** Returns the places of the allocator's functions in the table of an instance that is not initialized yet. */
+export function allocatorOf(exports: WasmExports, memory: WebAssembly.Memory) {
+  const unusedStack = exports.emscripten_stack_get_current() - 4096;
+  requireAccepted(exports.sqlite3__wasm_config_ii(Config.getAllocator, unusedStack, 0));
+  const [mallocAt = 0, freeAt = 0, reallocAt = 0, sizeAt = 0] = new Int32Array(memory.buffer, unusedStack, 4);
+  return { mallocAt, freeAt, reallocAt, sizeAt };
+}
+
+/** Makes all of a connection's memory pass through the allocator. It must run before SQLite is initialized. */
+export function disableLookaside(exports: WasmExports): void {
+  requireAccepted(exports.sqlite3__wasm_config_ii(Config.lookaside, 0, 0));
+}
 
 /**
  * Makes an instance overwrite whatever SQLite frees, so that a stale pointer shows at once and not only if the memory was reused.
@@ -14,13 +31,7 @@ type Method = (...values: number[]) => number;
  */
 export function overwriteFreedMemory(exports: WasmExports, memory: WebAssembly.Memory): void {
   const table = exports.__indirect_function_table;
-  const unusedStack = exports.emscripten_stack_get_current() - 4096;
-  // A connection's lookaside memory would never pass through the allocator.
-  const code =
-    exports.sqlite3__wasm_config_ii(Config.lookaside, 0, 0) ||
-    exports.sqlite3__wasm_config_ii(Config.getAllocator, unusedStack, 0);
-  if (code !== 0) throw new Error(`expected an instance that is not initialized, found the code ${code}`);
-  const [mallocAt = 0, freeAt = 0, reallocAt = 0, sizeAt = 0] = new Int32Array(memory.buffer, unusedStack, 4);
+  const { mallocAt, freeAt, reallocAt, sizeAt } = allocatorOf(exports, memory);
   const malloc = table.get(mallocAt) as Method;
   const free = table.get(freeAt) as Method;
   const sizeOf = table.get(sizeAt) as Method;

@@ -13,6 +13,8 @@ export interface HttpRequest {
   readonly body?: Uint8Array<ArrayBuffer> | readonly Uint8Array<ArrayBuffer>[];
   /** The client disconnects after this time. */
   readonly waitMsMax: number;
+  /** It also disconnects when this is aborted. */
+  readonly signal?: AbortSignal;
   /** Pause of the client after each chunk of the answer. */
   readonly pauseMs?: number;
   /** Receives each chunk of the answer, before the pause. */
@@ -144,6 +146,7 @@ export class SimulatedHttp {
     const exchange = { cut };
     exchanges.add(exchange);
     const cancelTimeout = sim.after(request.waitMsMax, cut);
+    request.signal?.addEventListener("abort", cut);
     const answered = async (response: Response): Promise<void> => {
       heard = response.status;
       reader = response.body?.getReader() ?? null;

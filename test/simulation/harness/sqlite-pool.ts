@@ -1,6 +1,7 @@
 import type { WasmExports } from "../../../src/core/sql/bindings/wasm-exports.ts";
 import { wasmFunction } from "../../../src/core/sql/sqlite/mod.ts";
-import { overwriteFreedMemory } from "./freed-memory.ts";
+import { withFailingAllocator } from "./failing-allocator.ts";
+import { disableLookaside, overwriteFreedMemory } from "./freed-memory.ts";
 
 type Call = (...values: never[]) => unknown;
 /** Functions and memory that SQLite imports. */
@@ -118,6 +119,10 @@ class PooledSqlite {
     // Makes a heap behind the variables, which are all to be reset. Each user calls it again, which does no harm.
     this.exports.__wasm_call_ctors();
     overwriteFreedMemory(this.exports, this.memory);
+    // Allocations from lookaside memory can't fail in a real node either.
+    const failing = withFailingAllocator(this.exports, this.memory);
+    if (failing === null) disableLookaside(this.exports);
+    else this.exports = failing;
     pristine ??= usedPartOf(this.memory);
     this.#pristine = pristine;
   }

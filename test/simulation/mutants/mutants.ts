@@ -6,6 +6,7 @@ import { differenceMutants } from "./difference-mutants.ts";
 import { disasterMutants } from "./disaster-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { edgeMutants } from "./edge-mutants.ts";
+import { faultPointMutants } from "./fault-point-mutants.ts";
 import { guestMutants } from "./guest-mutants.ts";
 import { keyMutants } from "./key-mutants.ts";
 import { leaseMutants } from "./lease-mutants.ts";
@@ -47,4 +48,5 @@ export const mutants: readonly Mutant[] = [
   ...diskMutants,
   ...offlineMutants,
   ...sqlMutants,
+  ...faultPointMutants,
 ];

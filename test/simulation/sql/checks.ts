@@ -1,12 +1,12 @@
 /** Comparisons of a whole database. They are rare steps, because reading everything refreshes what was stale. */
-import type { SqlValue } from "@sqlite.org/sqlite-wasm";
 import type { Rng } from "../../support/rng.ts";
 import { Violation } from "../harness/simulation.ts";
 import { type Answer, differingPart, hasFailed } from "./answer.ts";
+import { asLines, eventsIn, replay } from "./change-stream.ts";
 import { textOf } from "./cluster.ts";
-import { asReplayed, isShadowTable, isUnreported } from "./differences.ts";
+import { isShadowTable, isUnreported } from "./differences.ts";
 import { PlainConnection, putFile, sqlite } from "./plain-sqlite.ts";
-import { answerOf, post, query, type RqliteResult } from "./rqlite-paths.ts";
+import { answerOf, post, query } from "./rqlite-paths.ts";
 import { schemaQuery, views } from "./statements.ts";
 import type { Path, Step } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
@@ -61,72 +61,10 @@ async function checkDump(world: World, { database }: Step, rng: Rng): Promise<vo
   await cluster.fetch(rng, "/databases/copy", { method: "DELETE" });
 }
 
-/** A number with a decimal point. JavaScript would take `2.0` for an integer. */
-class Real extends Number {}
-
-const keepingReals = (_: string, value: unknown, { source = "" } = {}): unknown =>
-  typeof value === "number" && source.includes(".") ? new Real(value) : value;
-
-type Values = Readonly<Record<string, SqlValue | { readonly blob: string } | Real>>;
-
-interface Change {
-  readonly op: "INSERT" | "UPDATE" | "DELETE" | "SCHEMA";
-  readonly table: string;
-  readonly sql: string;
-  readonly old_row_id?: number;
-  readonly new_row_id?: number;
-  readonly before?: Values;
-  readonly after?: Values;
-}
-
-interface StreamEvent {
-  readonly type: string;
-  readonly index: number;
-  readonly events?: readonly Change[];
-  readonly query?: number;
-  readonly result?: RqliteResult;
-  readonly error?: string;
-}
-
-const asLines = { method: "GET", headers: { accept: "application/x-ndjson" } } as const;
 /** A healthy node has sent all events after this time. */
 const deliveryMs = 400;
 /** The same for the changes since the last check, which may have megabytes. */
 const backlogMs = 2000;
-const eventsIn = (text: string): StreamEvent[] =>
-  text
-    .split("\n")
-    .filter(Boolean)
-    .map((line) => JSON.parse(line, keepingReals));
-
-/** Applies a change as a subscriber would. Each one must fit the rows that the earlier ones have left. */
-function replay(copy: PlainConnection, change: Change): void {
-  const { op, table, before, after } = change;
-  const run = (sql: string, values: readonly SqlValue[] = []): void => {
-    const { error, changes = 1 } = copy.run(sql, values);
-    if (error === undefined && changes === 1) return;
-    throw new Violation("a change stream can be replayed", `${JSON.stringify(change)}: ${error ?? "no such row"}`);
-  };
-  if (op === "SCHEMA") {
-    // The subscriber has not attached its copy under the writer's alias.
-    run(asReplayed(change.sql).replace(/\bother\./, ""));
-    return;
-  }
-  const columns = copy.db.selectValues("SELECT name FROM pragma_table_info(?)", [table]).map(String);
-  const hasRowIds = copy.describe(`SELECT rowid FROM ${table}`).error === undefined;
-  const names = hasRowIds ? [...columns, "rowid"] : columns;
-  const placesOf = (row: Values) => names.map((name) => (row[name] instanceof Real ? "? + 0.0" : "?"));
-  const valuesOf = (row: Values, rowid = 0) =>
-    names.map((name) => {
-      const value = name === "rowid" ? rowid : (row[name] ?? null);
-      if (value instanceof Real) return Number(value);
-      return value instanceof Object && "blob" in value ? new Uint8Array(Buffer.from(value.blob, "base64")) : value;
-    });
-  if (before)
-    run(`DELETE FROM ${table} WHERE (${names}) IS (${placesOf(before)})`, valuesOf(before, change.old_row_id));
-  if (after)
-    run(`INSERT OR ABORT INTO ${table}(${names}) VALUES(${placesOf(after)})`, valuesOf(after, change.new_row_id));
-}
 
 /** Keeps a copy up to date from the change stream. The first call turns recording on, and starts from a backup, as does one after a reset. */
 async function checkChanges(world: World, { database }: Step, rng: Rng): Promise<void> {

@@ -7,6 +7,7 @@ import {
   TransactionQueue,
 } from "../../../src/core/client/mod.ts";
 import { NodeTransport } from "../../../src/core/library/node-transport.ts";
+import type { Timers } from "../../../src/core/ports/mod.ts";
 import type { NodeServer } from "../../../src/core/server/mod.ts";
 import { adminToken, clusterKey } from "../../support/cluster-key.ts";
 import type { Rng } from "../../support/rng.ts";
@@ -129,16 +130,16 @@ export class Cluster {
     return JSON.parse(`${await this.fetch(rng, target, call)}`);
   }
 
-  /** Runs an application on the main thread of any node, as if that were embedded in it. */
-  async embedded<T>(rng: Rng, application: (db: Database) => Promise<T>): Promise<T> {
-    const { name, process } = rng.pick(this.nodes);
+  /** Runs an application on the main thread of a node, as if that were embedded in it. It stays there by waiting with the node's timers. */
+  async embedded<T>(node: SimulatedNode, application: (db: Database, timers: Timers) => Promise<T>): Promise<T> {
+    const { name, process } = node;
     const { ports } = present(process, "the node runs");
     const server = present(this.#servers.get(`${name}/main`), "the node has started");
-    const node = { current: server, ended: server.ended, restarting: () => null, stop: () => server.stop() };
-    const transport = new NodeTransport(node, () => {}, { ...ports, log: { log: () => {} } }, linearizable);
+    const embedded = { current: server, ended: server.ended, restarting: () => null, stop: () => server.stop() };
+    const transport = new NodeTransport(embedded, () => {}, { ...ports, log: { log: () => {} } }, linearizable);
     const queue = new TransactionQueue(ports.timers, { openMax: 256, lockMsMax: 5000 });
     const db = new ClientDatabase(transport, queue, new HeldLeases(ports));
-    const result = await new Promise<T>((resolve) => ports.timers.soon(() => resolve(application(db))));
+    const result = await new Promise<T>((resolve) => ports.timers.soon(() => resolve(application(db, ports.timers))));
     // This leaves the node's thread.
     await this.#sim.sleep(0);
     return result;
