@@ -10,8 +10,12 @@ import { type TcpSocket, timers } from "../shared/mod.ts";
 import { escapeTarget } from "./head-repair.ts";
 import type { HttpQuirks } from "./quirks.ts";
 
-/** If `rawBody` is set, Hono's adapter takes it as the whole body and doesn't read the stream. */
-type Incoming = (IncomingMessage | Http2ServerRequest) & { rawBody?: Uint8Array };
+type Incoming = (IncomingMessage | Http2ServerRequest) & {
+  /** If this is set, Hono's adapter takes it as the whole body and doesn't read the stream. */
+  rawBody?: Uint8Array;
+  /** The client's address, if the request's socket doesn't know it. */
+  remoteAddress?: string | undefined;
+};
 type Listener = (incoming: Incoming, outgoing: ServerResponse | Http2ServerResponse) => void;
 type Adapter = HttpQuirks["getRequestListener"];
 
@@ -35,7 +39,7 @@ export class SocketInfo implements ConnectionInfo {
   }
 
   get remoteAddress(): string {
-    return this.#socket.remoteAddress ?? "";
+    return this.#incoming?.remoteAddress ?? this.#socket.remoteAddress ?? "";
   }
 }
 

@@ -4,7 +4,9 @@ import type { HttpApp, HttpServerOptions } from "../../core/ports/mod.ts";
 import { refuseSlow } from "../../core/server/guard/mod.ts";
 import { type TcpSocket, timers } from "../shared/mod.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
+import { Http2Feed } from "./http2-feed.ts";
 import type { HttpQuirks } from "./quirks.ts";
+import type { TimeSlices } from "./time-slices.ts";
 
 /** How long a client has to read why its request was rejected. */
 const refusalMs = 1_000;
@@ -13,11 +15,21 @@ const streamsMax = 256;
 
 /** Serves HTTP/2 on the connections that it is given, with or without TLS. */
 export class Http2Server {
+  readonly #quirks: HttpQuirks;
+  readonly #slices: TimeSlices;
   readonly #server: Server;
-  readonly #sessions = new Set<Http2Session>();
+  /** The open sessions and their clients' addresses, which Node hides when a session reads from a stream instead of a socket. */
+  readonly #sessions = new Map<Http2Session, string | undefined>();
   #inFlight = 0;
 
-  constructor(quirks: HttpQuirks, app: HttpApp, { headerBytesMax, headMsMax, idleMsMax }: HttpServerOptions) {
+  constructor(
+    quirks: HttpQuirks,
+    app: HttpApp,
+    { headerBytesMax, headMsMax, idleMsMax }: HttpServerOptions,
+    slices: TimeSlices,
+  ) {
+    this.#quirks = quirks;
+    this.#slices = slices;
     const http2 = process.getBuiltinModule("node:http2");
     const settings = { maxConcurrentStreams: streamsMax, maxHeaderListSize: headerBytesMax };
     const listener = fetchListener(quirks, app, "2.0");
@@ -26,11 +38,11 @@ export class Http2Server {
       if (headMsMax > 0 && !incoming.complete) limitTime(incoming, outgoing, headMsMax);
       this.#inFlight++;
       outgoing.on("close", () => this.#inFlight--);
-      listener(incoming, outgoing);
+      const { session } = incoming.stream;
+      listener(Object.assign(incoming, { remoteAddress: session && this.#sessions.get(session) }), outgoing);
     });
     this.#server.on("sessionError", () => undefined);
     this.#server.on("session", (session) => {
-      this.#sessions.add(session);
       session.on("close", () => this.#sessions.delete(session));
       session.setTimeout(idleMsMax, () => session.close());
     });
@@ -41,12 +53,13 @@ export class Http2Server {
   }
 
   accept(socket: TcpSocket): void {
-    this.#server.emit("connection", socket);
+    this.#server.once("session", (session) => this.#sessions.set(session, socket.remoteAddress));
+    this.#server.emit("connection", new Http2Feed(this.#quirks, socket, this.#slices).stream);
   }
 
   /** Closes each connection once its requests have finished. */
   drain(): void {
-    for (const session of this.#sessions) session.close();
+    for (const session of this.#sessions.keys()) session.close();
   }
 }
 

@@ -1,11 +1,12 @@
 import { Buffer } from "node:buffer";
 import type { Server } from "node:http";
-import { Duplex } from "node:stream";
+import type { Duplex } from "node:stream";
 import { freeBytes } from "../../core/base/mod.ts";
 import type { GuardedRequest } from "../../core/server/guard/mod.ts";
 import type { TcpSocket } from "../shared/mod.ts";
 import { ChunkedFraming } from "./chunked-framing.ts";
 import { HeadRepair } from "./head-repair.ts";
+import { streamOver } from "./socket-stream.ts";
 import type { TimeSlices } from "./time-slices.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -53,7 +54,7 @@ export class ParserFeed {
   constructor(server: Server, socket: TcpSocket, slices: TimeSlices, fed: () => void) {
     this.#slices = slices;
     this.#fed = fed;
-    this.stream = streamOver(socket, this);
+    this.stream = streamOver(socket, () => this.isUpgraded);
     server.emit("connection", this.stream);
     // The parser's listener runs first. A WebSocket's listener runs after this one, and must see this piece before the next.
     this.stream.on("data", () => {
@@ -182,36 +183,4 @@ function headPieceEnd(chunk: Bytes, from: number): number {
     if (at < overlapBytes || near[near[at - 1] === carriageReturn ? at - 2 : at - 1] === lineFeed) return at + 1;
   // The cut stays far from the empty line, which must not be split.
   return near.length < chunk.length ? from + headPieceBytes : chunk.length;
-}
-
-/** Writes of up to this total size are joined into one system call. */
-const joinedBytesMax = 128 * 1024;
-
-/** Without this, a stream creates an error with a stack trace for each unsent message: 15 MB if 500 WebSockets end with a backlog. */
-const discarded = new Error("the connection has ended");
-
-/** Returns a stream that stands in for a socket in `node:http`. It writes to the socket, but reads only what its owner pushes. */
-function streamOver(socket: TcpSocket, feed: Pick<ParserFeed, "isUpgraded">): Duplex {
-  const stream: Duplex = new Duplex({
-    read: () => undefined,
-    writev(pieces, written) {
-      const chunks = pieces.map(({ chunk }) => chunk);
-      const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
-      const sent = chunks.length > 1 && sizeBytes <= joinedBytesMax ? [Buffer.concat(chunks)] : chunks;
-      for (const [at, bytes] of sent.entries()) socket.write(bytes, at === sent.length - 1 ? written : undefined);
-    },
-    final(ended) {
-      socket.end();
-      ended();
-    },
-    destroy(error, destroyed) {
-      if (stream.writableFinished) socket.destroySoon();
-      else socket.destroy();
-      destroyed(error ?? (feed.isUpgraded && stream.writableLength > 0 ? discarded : null));
-    },
-  });
-  // `node:http` removes its listeners when it releases a connection, and an unhandled error would end the process.
-  stream.on("error", () => undefined);
-  const destroySoon = (): void => void stream.end(() => stream.destroy());
-  return Object.assign(stream, { remoteAddress: socket.remoteAddress, destroySoon });
 }

@@ -9,6 +9,7 @@ import {
 } from "../../core/ports/mod.ts";
 import { excessMax, HeartbeatApp } from "../../core/server/guard/mod.ts";
 import {
+  clock,
   createNetServer,
   createTcpServer,
   listen,
@@ -22,6 +23,7 @@ import {
 import { Http1Server } from "./http1-server.ts";
 import { Http2Server } from "./http2-server.ts";
 import type { HttpQuirks } from "./quirks.ts";
+import { TimeSlices } from "./time-slices.ts";
 
 /** How long a new HTTPS connection may stay silent. */
 const silenceMsMax = 10_000;
@@ -43,12 +45,13 @@ const listenForClients = (server: TcpServer, options: HttpServerOptions): Promis
   );
 
 async function servePlain(quirks: HttpQuirks, app: HttpApp, options: HttpServerOptions): Promise<HttpServer> {
+  const slices = new TimeSlices(clock, timers);
   let h2: Http2Server | undefined;
   const acceptHttp2 = (socket: TcpSocket): void => {
-    h2 ??= new Http2Server(quirks, app, options);
+    h2 ??= new Http2Server(quirks, app, options, slices);
     h2.accept(socket);
   };
-  const h1 = new Http1Server(quirks, app, options, quirks.acceptsPlainHttp2 ? acceptHttp2 : null);
+  const h1 = new Http1Server(quirks, app, options, slices, quirks.acceptsPlainHttp2 ? acceptHttp2 : null);
   const front = createTcpServer(quirks, { ...tcpOptions, allowHalfOpen: true }, (socket) => h1.accept(socket));
   return {
     port: await listenForClients(front, options),
@@ -66,8 +69,9 @@ async function serveHttps(
   options: HttpServerOptions,
   { tls, refused }: HttpsOptions,
 ): Promise<HttpServer> {
-  const h1 = new Http1Server(quirks, app, options, null);
-  const h2 = new Http2Server(quirks, app, options);
+  const slices = new TimeSlices(clock, timers);
+  const h1 = new Http1Server(quirks, app, options, slices, null);
+  const h2 = new Http2Server(quirks, app, options, slices);
   const gate = new TlsGate(quirks, tls, ["h2", "http/1.1"], {
     secured: (socket) => (socket.alpnProtocol === "h2" ? h2 : h1).accept(socket),
     refused,

@@ -1,8 +1,14 @@
-import { describe, expect, test } from "vitest";
-import { sharedCluster } from "../../support/cluster-fixture.ts";
+import { once } from "node:events";
+import { type ClientHttp2Session, connect as connectH2 } from "node:http2";
+import { join } from "node:path";
+import { connect } from "node:tls";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { eventually, idleCluster, sharedCluster } from "../../support/cluster-fixture.ts";
+import type { MemberProcess } from "../../support/cluster-process.ts";
 import { exchange, RawConnection, requestText } from "../../support/raw-http.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { noneInCi } from "../../support/variants.ts";
+import { askH2, bytewisePost } from "../runtimes/http2-client.ts";
 
 const chunk = (text: string): string => `${text.length.toString(16)}\r\n${text}\r\n`;
 const chunked = (chunks: string): string =>
@@ -54,3 +60,46 @@ describe.each(runtimesFor("bun"))("a leader on %s keeps its term", (runtime) => 
       expect(isGreeted).toBe(true);
     }));
 });
+
+/** Starts a node with HTTPS, and returns a session with it once it is ready. */
+async function startWithHttps(node: MemberProcess, flags: readonly string[]): Promise<ClientHttp2Session> {
+  const pem = (name: string): string => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
+  const server = await node.launch(["-http-cert", pem("node"), "-http-key", pem("node-key"), ...flags]);
+  await eventually(() => expect(server.output).toContain("HTTP API available"));
+  const session = connectH2(`https://${node.httpAddress}`, { rejectUnauthorized: false }).on("error", () => undefined);
+  onTestFinished(() => session.destroy());
+  await eventually(async () => expect((await askH2(session, "/readyz")).status).toBe(200));
+  return session;
+}
+
+const termOf = async (session: ClientHttp2Session): Promise<number> =>
+  JSON.parse((await askH2(session, "/status")).body.toString()).store.raft.term;
+
+test.each(runtimesFor("bun"))(
+  "a leader on %s keeps its term while it parses one-byte HTTP/2 frames",
+  async (runtime) => {
+    const cluster = await idleCluster([runtime, runtime, runtime]);
+    const leader = cluster.node(1);
+    const session = await startWithHttps(leader, []);
+    const followers = await Promise.all(
+      [2, 3].map((nth) => startWithHttps(cluster.node(nth), ["-join", leader.raftAddress])),
+    );
+    const term = await termOf(session);
+
+    const to = { host: "127.0.0.1", port: leader.ports.http, rejectUnauthorized: false, ALPNProtocols: ["h2"] };
+    const sockets = Array.from({ length: 24 }, () => connect(to));
+    onTestFinished(() => sockets.forEach((socket) => void socket.destroy()));
+    await Promise.all(sockets.map((socket) => once(socket, "secureConnect")));
+    const request = bytewisePost("/db/query?level=none", '["SELECT 6 * 7"]'.padStart(65_000));
+    for (const socket of sockets) socket.write(request);
+    for (const socket of sockets) {
+      let received = "";
+      for await (const bytes of socket) {
+        received += bytes.toString("latin1");
+        if (received.includes("[[42]]")) break;
+      }
+      expect(received).toContain("[[42]]");
+    }
+    expect(await Promise.all([session, ...followers].map(termOf))).toEqual([term, term, term]);
+  },
+);

@@ -25,3 +25,29 @@ export function askH2(
     if (body.length > 0) stream.end(typeof body === "string" ? Buffer.from(body, "latin1") : body);
   });
 }
+
+/** Returns a frame of the stream 1, or of the connection if it has settings. */
+function frame(type: "data" | "headers" | "settings", flags: number, payload: string): string {
+  const head = Buffer.alloc(9);
+  head.writeUIntBE(payload.length, 0, 3);
+  head.writeUInt8({ data: 0, headers: 1, settings: 4 }[type], 3);
+  head.writeUInt8(flags, 4);
+  head.writeUInt32BE(type === "settings" ? 0 : 1, 5);
+  return head.toString("latin1") + payload;
+}
+
+const [endStream, endHeaders] = [1, 4];
+/** An HPACK string of up to 126 bytes. */
+const literal = (text: string): string => String.fromCharCode(text.length) + text;
+
+/** Returns all that a client sends for one POST whose body has a frame for each byte. The body must fit the first window, 65,535 bytes. */
+export function bytewisePost(target: string, body: string): Buffer {
+  const fields = Object.entries({ ":method": "POST", ":scheme": "https", ":path": target, ":authority": "localhost" });
+  const parts = [
+    "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+    frame("settings", 0, ""),
+    frame("headers", endHeaders, fields.map(([name, value]) => `\0${literal(name)}${literal(value)}`).join("")),
+    ...Array.from(body, (byte, at) => frame("data", at === body.length - 1 ? endStream : 0, byte)),
+  ];
+  return Buffer.from(parts.join(""), "latin1");
+}

@@ -1,0 +1,38 @@
+import { Buffer } from "node:buffer";
+import { Duplex } from "node:stream";
+import type { TcpSocket } from "../shared/mod.ts";
+
+/** Writes of up to this total size are joined into one system call. */
+const joinedBytesMax = 128 * 1024;
+
+/** Without this, a stream creates an error with a stack trace for each unsent message: 15 MB if 500 WebSockets end with a backlog. */
+const discarded = new Error("the connection has ended");
+
+/**
+ * Returns a stream that stands in for a socket in `node:http` or `node:http2`. It writes to the socket, but reads only what its owner
+ * pushes.
+ */
+export function streamOver(socket: TcpSocket, isWebSocket: () => boolean = () => false): Duplex {
+  const stream: Duplex = new Duplex({
+    read: () => undefined,
+    writev(pieces, written) {
+      const chunks = pieces.map(({ chunk }) => chunk);
+      const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
+      const sent = chunks.length > 1 && sizeBytes <= joinedBytesMax ? [Buffer.concat(chunks)] : chunks;
+      for (const [at, bytes] of sent.entries()) socket.write(bytes, at === sent.length - 1 ? written : undefined);
+    },
+    final(ended) {
+      socket.end();
+      ended();
+    },
+    destroy(error, destroyed) {
+      if (stream.writableFinished) socket.destroySoon();
+      else socket.destroy();
+      destroyed(error ?? (isWebSocket() && stream.writableLength > 0 ? discarded : null));
+    },
+  });
+  // `node:http` removes its listeners when it releases a connection, and an unhandled error would end the process.
+  stream.on("error", () => undefined);
+  const destroySoon = (): void => void stream.end(() => stream.destroy());
+  return Object.assign(stream, { remoteAddress: socket.remoteAddress, destroySoon });
+}
