@@ -1,5 +1,5 @@
 import { type LogIndex, messageOf } from "../base/mod.ts";
-import { delay, endOfTurn, type Logger, type Timers } from "../ports/mod.ts";
+import { delay, type Logger, type Timers, yieldToEvents } from "../ports/mod.ts";
 import type { Caller, ChangesCall, EventsReply, RowChanges, RowPosition, SettingsService } from "../service/mod.ts";
 import { ChangeFeed, type FeedNode } from "./change-feed.ts";
 import { ChangeReader } from "./commit-writer.ts";
@@ -48,7 +48,7 @@ async function historyStart(
     workBytes += entryBytes + read.changes.length;
     if (workBytes < sliceBytes) continue;
     workBytes = 0;
-    await endOfTurn(timers);
+    await yieldToEvents(timers);
   }
   return found;
 }

@@ -1,5 +1,5 @@
 import { joinBytes, type LogIndex } from "../base/mod.ts";
-import { type ConnectionInfo, endOfTurn, type Timers } from "../ports/mod.ts";
+import { type ConnectionInfo, type Timers, yieldToEvents } from "../ports/mod.ts";
 import type { ChangesCall, RowPosition } from "../service/mod.ts";
 import { type ChangeFeed, FeedForm, type FeedPlace } from "./change-feed.ts";
 import type { EventSource } from "./event-stream.ts";
@@ -125,7 +125,7 @@ export class FollowingClient implements EventSource {
         if (batch.isDropped && this.#call.isConfined) return this.#events.dropped();
         isNewest = batch.isNewest && !this.#isStale;
         // While a client catches up, yield to other work between batches.
-        if (!batch.isNewest) await endOfTurn(this.#timers);
+        if (!batch.isNewest) await yieldToEvents(this.#timers);
       }
       this.#isReading = false;
       if (this.#ready !== null) this.#events.changed();

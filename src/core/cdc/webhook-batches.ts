@@ -1,5 +1,5 @@
 import { joinBytes, type LogIndex, logIndex } from "../base/mod.ts";
-import { type Clock, delay, endOfTurn, type Timers, unlessAborted } from "../ports/mod.ts";
+import { type Clock, delay, type Timers, unlessAborted, yieldToEvents } from "../ports/mod.ts";
 import type { RowChanges } from "../service/mod.ts";
 import type { ChangedTable } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
@@ -116,7 +116,7 @@ export class WebhookBatches {
         } else if (item === "skipped") {
           if (items.length === 0) this.confirm();
           // Yield to other work while skipping filtered-out changes.
-          await endOfTurn(timers);
+          await yieldToEvents(timers);
         } else {
           if (items.length === 0) endMs = clock.monotonicMs() + batchDelayMs;
           items.push(item);

@@ -1,7 +1,6 @@
 import { strict as assert } from "node:assert";
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
 import { type Clock, type Timers, yieldToEvents } from "../../../src/core/ports/mod.ts";
+import { echoesDuring } from "./echoes.ts";
 import type { Cases } from "./verdicts.ts";
 
 const later = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
@@ -49,22 +48,12 @@ export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly 
     assert.equal(fired, 0);
   },
   "sockets are served between the slices of long work": async () => {
-    const server = createServer((socket) => socket.on("error", () => undefined).pipe(socket)).listen(0, "127.0.0.1");
-    await once(server, "listening");
-    const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
-    let echoes = 0;
-    client.on("data", () => {
-      echoes++;
-      client.write("x");
+    const echoes = await echoesDuring(async () => {
+      for (let slice = 0; slice < 40; slice++) {
+        for (const endMs = clock.monotonicMs() + 8; clock.monotonicMs() < endMs; );
+        await yieldToEvents(timers);
+      }
     });
-    client.write("x");
-    await once(client, "data");
-    for (let slice = 0; slice < 40; slice++) {
-      for (const endMs = clock.monotonicMs() + 8; clock.monotonicMs() < endMs; );
-      await yieldToEvents(timers);
-    }
-    client.destroy();
-    server.close();
     assert.ok(echoes > 4, `${echoes} echoes`);
   },
   "the runtime's timers.soon() runs its callback once, after microtasks and before a later timer": async () => {

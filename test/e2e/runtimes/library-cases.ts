@@ -16,6 +16,7 @@ import {
 } from "../../../src/core/library/mod.ts";
 import type { RuntimePorts } from "../../../src/core/ports/mod.ts";
 import { freePort } from "../../support/free-port.ts";
+import { echoesDuring } from "./echoes.ts";
 import { remainingFiles } from "./open-files.ts";
 import type { Cases } from "./verdicts.ts";
 
@@ -411,6 +412,15 @@ export const libraryCases = (open: Open, ports: RuntimePorts, tempDir: string): 
     assert.deepEqual(await again.query("SELECT count(*) AS n FROM foo"), [{ n: 50 }]);
     await again.close();
   },
+  "an application's sockets are served during a loop of reads": () =>
+    withDatabase(open, async (db) => {
+      await db.query("SELECT 1");
+      const echoes = await echoesDuring(async () => {
+        for (let slice = 0; slice < 40; slice++)
+          for (const endMs = performance.now() + 10; performance.now() < endMs; ) await db.query("SELECT 1");
+      });
+      assert.ok(echoes > 4, `${echoes} echoes`);
+    }),
   "db.close releases all timers, threads and files, even with an open transaction": async () => {
     const { counted, left } = countedPorts(ports);
     const dirs: string[] = [];

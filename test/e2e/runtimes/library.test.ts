@@ -9,7 +9,7 @@ const watched = ["env", "WATCH_REPORT_DEPENDENCIES=1"];
 // The bodies are `library-cases.ts`, `live-cases.ts` and `remote-cases.ts`; they run inside each runtime.
 test.concurrent.for([
   // In CI, each runtime has one place, and the integration tests embed the library on Node.
-  ...runtimesFor("bun").map((runtime) => ({ runtime, place: "embedded", count: 29 })),
+  ...runtimesFor("bun").map((runtime) => ({ runtime, place: "embedded", count: 30 })),
   ...runtimesFor("deno").map((runtime) => ({ runtime, place: "remote", count: 26 })),
 ])(
   "the library's API tests pass on $runtime with the $place database, and the process then exits by itself",

@@ -18,6 +18,7 @@ const embeddedOnly = [
   "db.close releases all timers",
   "three embedded nodes form a cluster",
   "an application's worker thread",
+  "an application's sockets are served",
   "the embedded database works while a test",
   "an exception in the log callback",
   // Requests on different connections may be reordered.

@@ -1,5 +1,5 @@
 import { done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { type Clock, endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
+import { type Clock, type FileHandle, type Timers, yieldToEvents } from "../../ports/mod.ts";
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { IdentityFile } from "../age/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
@@ -24,7 +24,7 @@ const levels: readonly number[] = Array.from({ length: 10 }, (_, level) => level
 
 interface ReaderPorts {
   readonly clock: Pick<Clock, "nowMs">;
-  readonly timers: Pick<Timers, "soon">;
+  readonly timers: Pick<Timers, "soon" | "afterPoll">;
 }
 
 /** A state that can be restored. */
@@ -169,7 +169,7 @@ export class ReplicaReader {
     for await (const chunk of content) {
       events.received(chunk.length);
       yield chunk;
-      await endOfTurn(this.#ports.timers);
+      await yieldToEvents(this.#ports.timers);
       this.#signal.throwIfAborted();
     }
   }

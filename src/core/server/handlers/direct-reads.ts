@@ -1,6 +1,6 @@
 import type { NodeHost, NodeThreads } from "../../cluster/host/mod.ts";
 import { isOnlyVoter } from "../../consensus/raft/mod.ts";
-import { endOfTurn, type Timers } from "../../ports/mod.ts";
+import { type Timers, yieldToEvents } from "../../ports/mod.ts";
 import type { RequestOptions } from "../../service/mod.ts";
 import type { DirectRow } from "../../storage/reader/mod.ts";
 
@@ -51,7 +51,7 @@ export class DirectReads {
       this.#timers.soon(() => {
         this.#turnSinceMs = null;
       });
-    } else if (nowMs - this.#turnSinceMs >= turnMs) await endOfTurn(this.#timers);
+    } else if (nowMs - this.#turnSinceMs >= turnMs) await yieldToEvents(this.#timers);
   }
 
   #isPossible(consistency?: Consistency): boolean {
