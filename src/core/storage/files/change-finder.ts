@@ -33,11 +33,10 @@ export class ChangeFinder {
     this.#before = before;
   }
 
-  /** `checksum` is the database's rolling checksum before the transaction. */
+  /** `checksum` is the database's rolling checksum before the transaction. The store must have no gaps. */
   find(checksum: bigint): Changes {
     const { pageSize, pageCount, pagesBefore } = this.#store;
     this.#resizeBuffers(pageSize);
-    this.#store.fillGaps();
     const pgnos = this.#pending.pgnos();
     const hashes = new BigUint64Array(pgnos.length);
     let count = 0;

@@ -155,10 +155,12 @@ export class EntryAppender {
       this.pendingRows.clear();
       return done(null);
     }
+    store.fillGaps();
     if (this.#pending.isOverLimit) {
       this.pendingRows.fail(tooManyPages);
       return failed(tooManyPages);
     }
+    if (store.hasMetFullDisk) return failed("database or disk is full");
     const changes = this.#changes.find(this.checksum);
     if (changes.pgnos.length === 0 && changes.pageCount === store.pagesBefore && !hasReceipts(answers)) {
       this.discardPending();
