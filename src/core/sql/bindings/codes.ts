@@ -26,13 +26,10 @@ export const ResultCode = {
   ioErrorClose: 10 | (16 << 8),
 } as const;
 
-const transientCodes: readonly number[] = [
-  ResultCode.busy,
-  ResultCode.noMemory,
-  ResultCode.interrupt,
-  ResultCode.ioError,
-  ResultCode.full,
-];
+const shortageCodes: readonly number[] = [ResultCode.noMemory, ResultCode.ioError, ResultCode.full];
+const transientCodes: readonly number[] = [...shortageCodes, ResultCode.busy, ResultCode.interrupt];
+
+export const isShortageCode = (code: number): boolean => shortageCodes.includes(code & 0xff);
 
 /** Whether an error comes from a limit or a shortage, so that the same statement may succeed later on the same data. */
 export const isTransientCode = (code: number): boolean => transientCodes.includes(code & 0xff);

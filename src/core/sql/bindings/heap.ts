@@ -23,6 +23,8 @@ export interface Caller {
   /** Called after an abort. Returns false if the whole instance has to be discarded with the connection. */
   abandon(): boolean;
   attach(name: string): TransactionStore | null;
+  /** Called when a file had no room for a write. */
+  noteFullFile(): void;
   /** Null for the default database. */
   readonly tenant: Tenant | null;
   /** The tape of its running statement, if that is recorded. */

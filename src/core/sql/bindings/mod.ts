@@ -6,6 +6,7 @@ export {
   configPageCache,
   DatabaseConfig,
   FunctionFlag,
+  isShortageCode,
   isTransientCode,
   LimitId,
   namingRandomRowId,

@@ -89,6 +89,7 @@ export class Vfs {
   }
 
   #noteWrite(pointer: number, code: number): number {
+    if (code === ResultCode.full) this.#heap.running?.noteFullFile();
     if (code === ResultCode.full && this.#files.get(pointer) instanceof ReaderFile) this.#refused = pointer;
     else if (pointer === this.#refused) this.#refused = 0;
     return code;

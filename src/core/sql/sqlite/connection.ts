@@ -1,6 +1,7 @@
 import type { Hasher, Outcome, TableRules } from "../../base/mod.ts";
 import {
   type Heap,
+  isShortageCode,
   LimitId,
   outOfMemory,
   type PageFile,
@@ -357,6 +358,11 @@ export class Connection implements NativeConnection {
     return error;
   }
 
+  /** SQLite itself drops this error in places, such as while it reads the planner's statistics, although it has rolled back. */
+  noteFullFile(): void {
+    this.transientErrors.note({ code: ResultCode.full, message: "database or disk is full" });
+  }
+
   #errorOf(code: number): SqlError {
     if (this.isAborted) return interrupted;
     this.watchdog.rolledBack();
@@ -391,11 +397,13 @@ export class Connection implements NativeConnection {
   }
 
   /** Called after a step that has failed, or that may have ended a transaction or a savepoint. */
-  mayHaveRolledBack(statement: Statement): void {
+  mayHaveRolledBack(statement: Statement, code: number): void {
     if (this.isAborted || this.heap.broken) return;
     // If a write fails while R-Tree has a node open, SQLite keeps its lock, and so its snapshot, until another read has ended.
     if (!statement.readonly && !this.inTransaction && this.#isLocked) void this.run("PRAGMA schema_version");
     this.schema.mayHaveRolledBack();
+    // If a shortage ends the transaction inside FTS5, that goes on to cache wrong totals, and would store them with its next write.
+    if (isShortageCode(code) && !statement.readonly && !this.inTransaction) this.schema.forgetBeforeUse();
   }
 
   get #isLocked(): boolean {

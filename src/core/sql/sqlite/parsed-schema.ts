@@ -44,7 +44,7 @@ interface Owner extends NativeConnection {
 export class ParsedSchema {
   readonly #owner: Owner;
   readonly #pages: Pick<SnapshotStore, "view">;
-  /** The `view` of the pages against which it was last checked. `due` asks for a check, and `unknown` follows one that has failed. */
+  /** The `view` of the pages against which it was last checked. `due` asks for a check, and `unknown` for a reset. */
   #checkedView: number | "due" | "unknown" = "due";
   /** True from a statement that changes the schema until the end of its transaction. */
   #isUncommitted = false;
@@ -122,6 +122,11 @@ export class ParsedSchema {
   /** Makes the next `verify` compare the versions. Call it after a PRAGMA that writes, which may have set the stored version. */
   requireCheck(): void {
     if (this.#checkedView !== "unknown") this.#checkedView = "due";
+  }
+
+  /** Makes the next `verify` discard the schema, and with it the state of all virtual tables. */
+  forgetBeforeUse(): void {
+    this.#checkedView = "unknown";
   }
 
   /** Makes SQLite read the schema again, even if its version is the same. */
