@@ -107,7 +107,7 @@ export class SocketStream {
     if (isCursor) await this.#closeCursor();
     const inlined = texts.size === 0 ? request.json : await withTexts(request.json, texts, textsLengthMax, this.#pause);
     const json = inlined ?? request.json;
-    if (this.#lost !== null && verbIn(json) === "begin") this.#lost = null;
+    if (this.#lost !== null && startsWithBegin(json)) this.#lost = null;
     if (this.#lost !== null) return this.#afterLoss(json, this.#lost);
     const refusal =
       inlined === null || this.#textIds.length > 0 ? await this.#storeTexts(inlined ? noTexts : texts) : null;
@@ -230,7 +230,7 @@ const responseTo = (type: string): SocketResponse => done(JSON.stringify({ type 
 
 const rolledBack = JSON.stringify({ type: "execute", result: emptyResult });
 
-/** Returns how a request begins or ends a transaction, or null if it doesn't. */
+/** Returns the transaction verb that is all of a request, or null. */
 function verbIn(request: Uint8Array): TransactionVerb["type"] | null {
   if (request.length > verbBytesMax) return null;
   const { type, stmt } = JSON.parse(textOf(request));
@@ -238,4 +238,19 @@ function verbIn(request: Uint8Array): TransactionVerb["type"] | null {
   const sql = encoder.encode(stmt.sql);
   const verb = readTransactionVerb(sql);
   return verb === null || !new WordReader(sql, verb.end).isAtEnd ? null : verb.type;
+}
+
+/** Returns whether a BEGIN is certainly the first statement that a request runs. */
+function startsWithBegin(request: Uint8Array): boolean {
+  if (request.length > verbBytesMax) return false;
+  const sql = firstSqlOf(textOf(request));
+  return typeof sql === "string" && readTransactionVerb(encoder.encode(sql))?.type === "begin";
+}
+
+function firstSqlOf(request: string): unknown {
+  const { type, stmt, sql, batch } = JSON.parse(request);
+  if (type === "sequence") return sql;
+  if (type === "execute") return stmt?.sql;
+  const step = batch?.steps?.[0];
+  return step?.condition ? null : step?.stmt?.sql;
 }
