@@ -78,6 +78,34 @@ test.for(runtimesFor("bun"))(
   },
 );
 
+test("a time limit spares a transaction that has committed before it, and fails all of one that begins after it", async () => {
+  const { url, balances } = await startBank("bun");
+  const send = streamOverHttp(url);
+  expect(await send("BEGIN", debit, credit, "COMMIT", endlessWrite)).toEqual([
+    "ok",
+    "ok",
+    "ok",
+    "ok",
+    "SQLITE_INTERRUPT",
+  ]);
+  expect(await send(endlessRead, "BEGIN", debit)).toEqual(["SQLITE_INTERRUPT", "ok", timeout]);
+  expect(await send(credit, "COMMIT")).toEqual([timeout, timeout]);
+  expect(await send("BEGIN", debit)).toEqual(["ok", "ok"]);
+  expect(await send(endlessRead, "COMMIT")).toEqual(["SQLITE_INTERRUPT", timeout]);
+  expect(await balances()).toEqual([70, 130]);
+});
+
+test("a stream can begin again once it has heard that its transaction is lost, and commits nothing outside of the new one", async () => {
+  const { url, balances } = await startBank("bun", ["-tx-idle-max=300ms"]);
+  const send = streamOverHttp(url);
+  expect(await send("BEGIN", debit)).toEqual(["ok", "ok"]);
+  await expect.poll(async () => (await (await fetch(`${url}/activity`)).text()).includes("transaction")).toBe(false);
+  expect(await send("BEGIN")).toEqual(["STREAM_EXPIRED"]);
+  const rollBack = "INSERT OR ROLLBACK INTO account(rowid) VALUES(1)";
+  expect(await send("BEGIN", rollBack, credit)).toEqual(["ok", "SQLITE_CONSTRAINT", "TRANSACTION_UNSUPPORTED"]);
+  expect(await balances()).toEqual([100, 100]);
+});
+
 test("-db-timeout and timeout_ms keep the statements before the one that they end, and fail those after it", async () => {
   const { url, db } = await startBank("bun");
   await db.databases.create("acme", { limits: { timeoutMs: 300 } });
@@ -102,6 +130,14 @@ test("a transaction over its tenant's quota fails and stores nothing, wherever i
     ];
     expect(await post(url, "/db/execute?db=shop&transaction", statements)).toContain("database or disk is full");
   }
+  const steps = ["CREATE TABLE earlier(a)", "BEGIN", "INSERT INTO attachment VALUES(zeroblob(60e6))"].map((sql) => ({
+    stmt: { sql },
+  }));
+  const response = await fetch(`${url}/v1/batch?db=shop`, {
+    method: "POST",
+    body: JSON.stringify({ batch: { steps } }),
+  });
+  expect(JSON.parse(await response.text()).result.step_errors).toMatchObject([null, null, { code: "SQLITE_FULL" }]);
   const counts = "SELECT (SELECT count(*) FROM attachment) + count(*) AS stored FROM search";
   expect(await shop.query(counts)).toEqual([{ stored: 0 }]);
 });

@@ -96,6 +96,8 @@ export class HranaScript implements ResultSink {
       if (error !== null && takes !== output.takes) throw new Halt(error);
       sink.endRequest(error);
     }
+    // Without a stream, no statement can follow.
+    if (form === "single" && scope.loss !== null) scope.rollback();
     if (!scope.isAutocommit && scope.kind !== "session") throw new Halt(leftOpenError);
     if (form === "single" && error !== null) return failedReply(error);
     sink.close(form !== "pipeline" || isClosed ? null : this.#baton());
@@ -189,7 +191,7 @@ export class HranaScript implements ResultSink {
   *#statement(step: HranaStatement): Steps<StatementError | null> {
     const scope = this.#scope;
     const { sql, parameters } = step;
-    const barred = scope.barrier(sql, 0) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
+    const barred = scope.enter(sql, 0) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
     if (barred !== null) return barred;
     this.#step = step;
     this.#startedMs = this.#runningMs();
@@ -221,7 +223,7 @@ export class HranaScript implements ResultSink {
     const scope = this.#scope;
     let error: StatementError | null = null;
     for (let from = 0; error === null && !isBlankFrom(sql, from); ) {
-      const barred = scope.barrier(sql, from) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
+      const barred = scope.enter(sql, from) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
       if (barred !== null) return barred;
       const verb = readTransactionVerb(sql, from);
       if (verb !== null) {

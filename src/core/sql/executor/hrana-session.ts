@@ -236,7 +236,8 @@ export class HranaSession<Pages> {
     try {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
       // Unlike an interrupt, an abort ends the transaction even during a read. The stream must not silently continue in autocommit.
-      if (this.#context.connection.isAborted && !this.#scope.hasCommitted) return this.#aborted();
+      const { hasCommitted, hasBegunSinceCommit } = this.#scope;
+      if (this.#context.connection.isAborted && (!hasCommitted || hasBegunSinceCommit)) return this.#aborted();
       this.#scope.requireReported();
       return step.done === true ? this.#finish(step.value) : this.#need(step.value);
     } catch (thrown) {
@@ -302,7 +303,7 @@ export class HranaSession<Pages> {
   }
 }
 
-/** Returns the last step of a session that a limit or a shortage has ended. The stream's later requests get the same error. */
+/** Returns the last step of a session that can't go on. The stream's later requests get the same error. */
 export const lostStep = (loss: Failure): SessionStep => ({
   type: "done",
   reply: failedReply(loss),

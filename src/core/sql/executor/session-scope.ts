@@ -12,6 +12,7 @@ import { type PreparedText, type SqlConnection, type SqlError, type SqlStatement
 import {
   isOptimistic,
   nameOf,
+  readStatement,
   type TransactionMode,
   type TransactionVerb,
   tokensOf,
@@ -108,6 +109,8 @@ function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolea
 export class SessionScope extends Scope {
   /** True once the current request has committed something. */
   hasCommitted = false;
+  /** True if the current request has tried to begin a transaction since its last commit. */
+  hasBegunSinceCommit = false;
   #requestOptions: SessionOptions = { baton: "", nextBaton: "" };
   /** True while the session holds the write lock. */
   #hasLock = false;
@@ -196,6 +199,12 @@ export class SessionScope extends Scope {
     this.connection.rowIds.source = reserves ? "reserved" : this.#hasLock ? "shared" : "sqlite";
   }
 
+  override enter(sql: Uint8Array, from: number): StatementError | null {
+    const type = this.hasCommitted ? readStatement(sql, from).type : null;
+    this.hasBegunSinceCommit ||= type === "begin" || type === "savepoint";
+    return super.enter(sql, from);
+  }
+
   override prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     const { record } = this;
     if (record === null) this.#leaveMainThread();
@@ -246,7 +255,10 @@ export class SessionScope extends Scope {
   /** Records whether the lock, commit or snapshot that a pause asked for was granted. */
   resumed(pause: Pause, isMet: boolean): void {
     this.#hasLock = pause === "lock" && isMet;
-    if (pause === "commit") this.hasCommitted = true;
+    if (pause === "commit") {
+      this.hasCommitted = true;
+      this.hasBegunSinceCommit = false;
+    }
     this.toReplay = null;
     if (pause === "snapshot") this.#isOfTransaction = !isMet;
   }

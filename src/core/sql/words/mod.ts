@@ -17,6 +17,7 @@ export { scriptEffect, statementEffect, storesNoData } from "./statement-effect.
 export { type StatementKind, statementKind } from "./statement-kind.ts";
 export { templateOf } from "./statement-template.ts";
 export {
+  endsTransaction,
   insertsRows,
   isOn,
   isOptimistic,

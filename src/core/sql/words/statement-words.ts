@@ -130,6 +130,13 @@ function rowVerb(words: WordReader): (typeof rowVerbs)[number] | null {
   return null;
 }
 
+/** Returns whether any statement of a text is a COMMIT or ROLLBACK that no BEGIN follows. */
+export function endsTransaction(sql: Uint8Array): boolean {
+  let last: TransactionVerb | null = null;
+  for (let from = 0; from < sql.length; from = statementEnd(sql, from)) last = readTransactionVerb(sql, from) ?? last;
+  return last !== null && last.type !== "begin";
+}
+
 /** Returns the position behind the first statement at or after `from`, and behind its semicolon. */
 export function statementEnd(sql: Uint8Array, from: number): number {
   const words = new WordReader(sql, from);
