@@ -45,6 +45,10 @@ export function committedBy(commit: Verdict, verdicts: readonly Verdict[]): Clai
   return commit.type === "done" ? [unfailed] : [0];
 }
 
+/** For two groups of statements, of which the first has `count`. */
+export const followedBy = (first: Claim, count: number, second: Claim): Claim =>
+  first.flatMap((earlier) => second.map((later) => earlier | (later << count)));
+
 /** For `count` statements that have one answer, and are stored together or not at all. */
 export const allOrNone = (verdict: Verdict, count: number): Claim => committedBy(verdict, Array(count).fill(succeeded));
 

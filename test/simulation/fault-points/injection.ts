@@ -46,7 +46,7 @@ export class Injection {
   hasStruck = false;
   /** True if it has struck the writer between two requests, where it may have hit any of them. */
   hasStruckSharedWork = false;
-  /** How many statements of the scenario's last run had ended when its time was up. */
+  /** How many writes of the scenario's last run had succeeded when its time was up. */
   statementsInTime = 0;
   readonly #n: number;
   readonly #surroundings: Surroundings;
@@ -197,9 +197,9 @@ function limitTime(): void {
     if (due !== null && armed !== null && !closed)
       heap.exports.sqlite3_progress_handler(database, stepsPerCheck, shared.progressFunction, number);
   });
-  wrap(Scope.prototype, "followSchema", (_, followSchema, ...values) => {
-    if (writerRuns !== "neighbor") armed?.statementEnded();
-    followSchema(...values);
+  wrap(Scope.prototype, "followSchema", (_, followSchema, statement, sql, hasSucceeded) => {
+    if (hasSucceeded && !statement.readonly && writerRuns !== "neighbor") armed?.statementEnded();
+    followSchema(statement, sql, hasSucceeded);
   });
 }
 

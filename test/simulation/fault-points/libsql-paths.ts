@@ -6,6 +6,8 @@ import { textOf } from "../sql/cluster.ts";
 import {
   allOrNone,
   committedBy,
+  followedBy,
+  isTimeout,
   oneByOne,
   requireNoneAfterTimeout,
   succeeded,
@@ -25,6 +27,8 @@ const ofError = (error: unknown): Verdict => verdictOf(error ? JSON.stringify(er
 
 /** Like the drivers for Python and Rust, it keeps its baton if a request fails as a whole. */
 class HttpStream implements Stream {
+  /** False if the last request has failed as a whole. */
+  hasResults = false;
   readonly #client: Client;
   #baton: string | null = null;
 
@@ -40,6 +44,7 @@ class HttpStream implements Stream {
   async request(requests: readonly object[], count: number): Promise<Verdict[]> {
     const client = this.#client;
     const reply = await client.send(`${client.libsqlPrefix}/v3/pipeline`, { baton: this.#baton, requests });
+    this.hasResults = reply.type === "answer" && reply.status === 200;
     if (reply.type !== "answer") return Array(count).fill(unanswered);
     if (reply.status !== 200) return Array(count).fill(verdictOf(textOf(reply)));
     const { baton, results } = JSON.parse(textOf(reply));
@@ -85,13 +90,43 @@ const inAutocommit =
   async (sql) =>
     firstFailure(await stream.send([sql]));
 
-const pipeline: Path["run"] = async (client) => {
+const keepsEarlier = (verdicts: readonly Verdict[]): boolean =>
+  !JSON.stringify(verdicts).includes("nothing of this request was written");
+
+const pipeline =
+  (requestOf: (sql: string) => object): Path["run"] =>
+  async (client) => {
+    const stream = new HttpStream(client);
+    await client.joinNeighbors();
+    const verdicts = await stream.request(client.statements.map(requestOf), client.statements.length);
+    requireNoneAfterTimeout(verdicts);
+    return { claim: oneByOne(verdicts), keepsEarlier: keepsEarlier(verdicts), goOn: inAutocommit(stream) };
+  };
+
+const withComment = (sql: string) => ({ type: "sequence", sql: `${sql}; -- done` });
+
+/** The last statement follows the transaction of the others, in the same request. */
+const writeAfterTransaction: Path["run"] = async (client) => {
   const stream = new HttpStream(client);
+  const inside = client.statements.slice(0, -1);
   await client.joinNeighbors();
-  const verdicts = await stream.send(client.statements);
-  requireNoneAfterTimeout(verdicts);
-  const keepsEarlier = !JSON.stringify(verdicts).includes("nothing of this request was written");
-  return { claim: oneByOne(verdicts), keepsEarlier, goOn: inAutocommit(stream) };
+  const verdicts = await stream.send(["BEGIN", ...inside, "COMMIT", ...client.statements.slice(-1)]);
+  const [commit = unanswered, last = unanswered] = verdicts.slice(-2);
+  const claim = followedBy(committedBy(commit, verdicts.slice(1, -2)), inside.length, oneByOne([last]));
+  return { claim, goOn: inAutocommit(stream) };
+};
+
+/** The first statement precedes the transaction of the others, whose second request is already on its way. */
+const writeBeforeTransaction: Path["run"] = async (client) => {
+  const stream = new HttpStream(client);
+  const [first = "", second = "", ...rest] = client.statements;
+  const [before = unanswered, begun = unanswered, ...inside] = await stream.send([first, "BEGIN", second]);
+  // As in SQLite, a shortage can fail the BEGIN itself, but a time limit must not.
+  if (!stream.hasResults || (begun.type !== "done" && !isTimeout(begun)))
+    return { claim: oneByOne([before, ...(begun.type === "failed" ? inside : [])]) };
+  inside.push(...(await stream.send([...rest, "COMMIT"])));
+  const commit = inside.pop() ?? unanswered;
+  return { claim: followedBy(oneByOne([before]), 1, committedBy(commit, inside)) };
 };
 
 /** The batch of `@libsql/client`, in which each step depends on the one before. */
@@ -174,7 +209,10 @@ const eachAlone: Habits["split"] = (sqls) => sqls.map((sql) => [sql]);
 const inPairs: Habits["split"] = (sqls) => [sqls.slice(0, 2), sqls.slice(2)];
 
 export const libsqlPaths: Record<string, Path> = {
-  "libSQL pipeline": { retry: "key", takesRules: true, run: pipeline },
+  "libSQL pipeline": { retry: "key", takesRules: true, run: pipeline(execute) },
+  "libSQL pipeline with comments": { run: pipeline(withComment) },
+  "libSQL write after a transaction": { run: writeAfterTransaction },
+  "libSQL write before a transaction": { run: writeBeforeTransaction },
   "libSQL batch": { retry: "key", takesRules: true, run: batch },
   "libSQL sequence": { retry: "key", run: sequence },
   "libSQL pipeline with BEGIN and COMMIT": { retry: "key", run: inOneRequest },

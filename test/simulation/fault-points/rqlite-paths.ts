@@ -60,19 +60,40 @@ const withOwnTransaction: Path["run"] = async (client) => {
   return { claim: committedBy(each.at(-1) ?? unanswered, each.slice(1, -1)) };
 };
 
+/** The BEGIN shares its string with the first statement. */
+const withJoinedBegin: Path["run"] = async (client) => {
+  const [first, ...rest] = client.statements;
+  const { each } = await post(client, "/db/execute", [`BEGIN; ${first}`, ...rest, "COMMIT"], rest.length + 2);
+  const [commit = unanswered] = each.splice(-1);
+  // Without memory for the BEGIN, the other statements commit by themselves, as in SQLite.
+  const hasNotBegun = /out of memory.*no transaction is active/.test(JSON.stringify([each[0], commit]));
+  return { claim: hasNotBegun ? oneByOne(each) : committedBy(commit, each) };
+};
+
 const requestByRequest: Path["run"] = async (client) => {
   const verdicts = [];
   for (const sql of client.statements) verdicts.push(verdictsOf(await client.send("/db/execute", [sql]), 1).whole);
   return { claim: oneByOne(verdicts) };
 };
 
+/** A write stays in the queue after its client's wait has timed out. The next one waits for it. */
+async function enqueue(client: Client, statements: readonly string[]): Promise<Verdict> {
+  const { whole } = await post(client, "/db/execute?queue&wait&timeout=3s", statements);
+  return whole.type === "failed" && whole.error.includes("queue wait timeout") ? unanswered : whole;
+}
+
 /** The queue reports only a request's first error, and runs the statements after it. */
 const queued: Path["run"] = async (client) => {
   const count = client.statements.length;
-  const { whole } = await post(client, "/db/execute?queue&wait", client.statements);
-  if (whole.type === "done") return { claim: [firstOf(count)] };
-  return { claim: Array.from({ length: firstOf(count) + Number(whole.type === "unknown") }, (_, set) => set) };
+  const whole = await enqueue(client, client.statements);
+  const anyPart = Array.from({ length: firstOf(count) + Number(whole.type === "unknown") }, (_, set) => set);
+  return { claim: whole.type === "done" ? [firstOf(count)] : anyPart, goOn: (sql) => enqueue(client, [sql]) };
 };
+
+const queuedAtomically: Path["run"] = async (client) => ({
+  claim: allOrNone(await enqueue(client, client.statements), client.statements.length),
+  goOn: (sql) => enqueue(client, [sql]),
+});
 
 const script =
   (route: "/db/execute" | "/db/load", isAtomic: boolean): Path["run"] =>
@@ -125,6 +146,7 @@ export const rqlitePaths: Record<string, Path> = {
     run: atomically(`/db/request?transaction&${withOwnLimit}`),
   },
   "request with BEGIN and COMMIT": { ...request, run: withOwnTransaction },
+  "request with BEGIN in its first string": { ...request, run: withJoinedBegin },
   "forwarded request": { ...request, run: separately("/db/request"), needs: "followers" },
   "long write": { ...request, run: separately("/db/execute"), needs: "long writes" },
   "inline writes": { run: requestByRequest, workloads: ["short"], needs: "write lease" },
@@ -132,7 +154,7 @@ export const rqlitePaths: Record<string, Path> = {
   queue: { takesRules: true, run: queued },
   "queue as a transaction": {
     takesRules: true,
-    run: atomically("/db/execute?queue&wait"),
+    run: queuedAtomically,
     nodeFlags: ["-write-queue-tx"],
   },
   "load of SQL": { run: script("/db/load", false) },

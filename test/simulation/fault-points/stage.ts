@@ -105,7 +105,8 @@ export class Stage {
       neighbors.push({ name, isInTenant, verdict });
     };
     write(false, 0);
-    write(isTenant && path.replacesAll !== true, arrivalMs);
+    // A long write runs in a reader thread, where a fault can't tell whose it is.
+    write(isTenant && path.replacesAll !== true && path.needs !== "long writes", arrivalMs);
     write(false, 5 * arrivalMs);
     await sleep(2 * arrivalMs);
   }
