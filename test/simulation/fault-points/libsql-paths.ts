@@ -153,6 +153,16 @@ const sequence: Path["run"] = async (client) => {
   return { claim: untilError(firstFailure(verdicts), client.statements.length), goOn: inAutocommit(stream) };
 };
 
+/** The client only rolls back if the error leaves SQLite's transaction open, which a timeout never does. */
+const sequenceWithTransaction: Path["run"] = async (client) => {
+  const stream = new HttpStream(client);
+  await client.joinNeighbors();
+  const sql = ["BEGIN", ...client.statements, "COMMIT"].join(";");
+  const verdict = firstFailure(await stream.request([{ type: "sequence", sql }], 1));
+  if (verdict.type !== "done" && !isTimeout(verdict)) await stream.send(["ROLLBACK"]);
+  return { claim: allOrNone(verdict, client.statements.length), goOn: inAutocommit(stream) };
+};
+
 /** A stream with a temporary table stays in a session, but has no transaction. */
 const withTemporaryTable: Path["run"] = async (client) => {
   const stream = new HttpStream(client);
@@ -215,6 +225,7 @@ export const libsqlPaths: Record<string, Path> = {
   "libSQL write before a transaction": { run: writeBeforeTransaction },
   "libSQL batch": { retry: "key", takesRules: true, run: batch },
   "libSQL sequence": { retry: "key", run: sequence },
+  "libSQL sequence with BEGIN and COMMIT": { run: sequenceWithTransaction },
   "libSQL pipeline with BEGIN and COMMIT": { retry: "key", run: inOneRequest },
   "libSQL stream with a temporary table": { run: withTemporaryTable },
   "libSQL transaction that rolls back": {

@@ -21,6 +21,7 @@ import {
 import type { SqlError, SqlStatement } from "../sqlite/mod.ts";
 import {
   endsAt,
+  endsTransaction,
   insertsRows,
   isBlankFrom,
   readTransactionVerb,
@@ -92,6 +93,8 @@ export class HranaScript implements ResultSink {
       const { takes } = output;
       sink.beginRequest(request.type);
       error = request.type === "store_sql" ? request.error : this.#counted(yield* this.#request(request));
+      // A sequence stops at an error, so its own COMMIT or ROLLBACK never comes.
+      if (request.type === "sequence" && scope.loss !== null && endsTransaction(request.sql)) scope.rollback();
       // An error can't replace a result that has been partly sent.
       if (error !== null && takes !== output.takes) throw new Halt(error);
       sink.endRequest(error);
