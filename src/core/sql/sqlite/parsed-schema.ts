@@ -261,6 +261,7 @@ export class Analyses {
     const raised = this.#owner.run(
       `SAVEPOINT analyzed; RELEASE analyzed; PRAGMA ${schema}.schema_version=${(Number(version) + 1) | 0}`,
     );
-    return raised.ok ? null : raised.error;
+    // The analysis has taken effect, so a transient error must stay unreported, which undoes the request.
+    return raised.ok || isTransientCode(raised.error.code) ? null : raised.error;
   }
 }

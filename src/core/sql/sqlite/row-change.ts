@@ -1,5 +1,6 @@
 import { Action, type Heap, ResultCode } from "../bindings/mod.ts";
-import type { ChangedValue, RowChange } from "./api.ts";
+import type { ChangedValue, RowChange, TransientErrors } from "./api.ts";
+import { noMemory } from "./compiler.ts";
 import type { NativeConnection } from "./instance-state.ts";
 
 const operations: Readonly<Record<number, RowChange["operation"]>> = {
@@ -17,6 +18,7 @@ export class HookedRow implements RowChange, ChangedValue {
   type = 0;
   readonly #heap: Heap;
   readonly #database: number;
+  readonly #transientErrors: TransientErrors;
   /** Pointer to a word for results. */
   readonly #outPointer: number;
   /** Pointers to the table's name and to the value that was read last. */
@@ -26,7 +28,8 @@ export class HookedRow implements RowChange, ChangedValue {
   #nameBytes = new Uint8Array(0);
   #nameText = "";
 
-  constructor({ heap, database, shared }: NativeConnection) {
+  constructor({ heap, database, shared, transientErrors }: NativeConnection) {
+    this.#transientErrors = transientErrors;
     this.#heap = heap;
     this.#database = database;
     this.#outPointer = shared.outPointer;
@@ -85,6 +88,8 @@ export class HookedRow implements RowChange, ChangedValue {
   }
 
   #read(code: number): ChangedValue | null {
+    // The statement itself goes on, so only this keeps it from committing with a wrong record of its changes.
+    if (code === ResultCode.noMemory) this.#transientErrors.note(noMemory);
     if (code !== ResultCode.ok) return null;
     this.#value = this.#heap.word(this.#outPointer);
     this.type = this.#heap.exports.sqlite3_value_type(this.#value);
