@@ -1,6 +1,7 @@
 import { hexDigit } from "../../core/base/mod.ts";
 
-const [lineFeed, carriageReturn] = [0x0a, 0x0d];
+const lineFeed = 0x0a;
+const carriageReturn = 0x0d;
 const lineEndBytes = 2;
 /** Each chunk is an event for the app, however short it is. */
 const pieceChunksMax = 256;

@@ -38,7 +38,10 @@ export function reopen(stream: StandardStream, open: (path: string, flags: numbe
   if (process.platform !== "linux") return null;
   const path = `/proc/self/fd/${stream}`;
   // Linux's values, because not every runtime has all these constants.
-  const [writeOnly, noControllingTerminal, nonBlocking, closeOnExec] = [0o1, 0o400, 0o4000, 0o2000000];
+  const writeOnly = 0o1;
+  const noControllingTerminal = 0o400;
+  const nonBlocking = 0o4000;
+  const closeOnExec = 0o2000000;
   try {
     // Opening the master side of a pseudoterminal would create another one.
     const isReopenable =

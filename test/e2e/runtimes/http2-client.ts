@@ -36,7 +36,8 @@ function frame(type: "data" | "headers" | "settings", flags: number, payload: st
   return head.toString("latin1") + payload;
 }
 
-const [endStream, endHeaders] = [1, 4];
+const endStream = 1;
+const endHeaders = 4;
 /** An HPACK string of up to 126 bytes. */
 const literal = (text: string): string => String.fromCharCode(text.length) + text;
 
