@@ -50,7 +50,7 @@ function seriesOf(pathName: string, path: Path, fault: Fault): Series[] {
 }
 
 /**
- * All series together have over half a million points. The core series have each path with each fault: in all its scenarios if the fault
+ * Trying every point of all series takes many hours. The core series have each path with each fault: in all its scenarios if the fault
  * has few points, and otherwise in one, which differs from fault to fault.
  */
 function* everySeries(): Generator<Series> {
