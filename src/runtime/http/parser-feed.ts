@@ -114,7 +114,8 @@ export class ParserFeed {
         this.#chunks.shift();
         this.stream.push(null);
       } else if (this.isBroken || this.#passedBytes === chunk.length) this.#dropFirst(chunk);
-      else if (!this.#slices.admits(this.#feed)) break;
+      // A body of known length needs no parsing, and its waiting chunks would exhaust a small node's memory.
+      else if (this.#bodyBytesLeft === 0 && !this.#slices.admits(this.#feed)) break;
       else if (this.#isGap(chunk[this.#passedBytes])) this.#skipGap(chunk);
       // No further request may run after a response that closes the connection.
       else if (!this.isPipelined && (!this.stream.writableEnded || this.#isInBody || this.isUpgraded))
