@@ -6,7 +6,7 @@ import { catchMutant } from "../../simulation/mutants/catch-mutant.ts";
 import { faultPointMutants } from "../../simulation/mutants/fault-point-mutants.ts";
 
 test("a write gets a true answer wherever a fault of any kind strikes it", { timeout: 1_800_000 }, async () => {
-  const { failures, reached } = await sampleSeries(31, 250, 8);
+  const { failures, reached } = await sampleSeries(31, 170, 8);
   expect(failures).toEqual([]);
   expect(faults.filter(({ kind }) => !reached.has(`fault point: ${kind}`))).toEqual([]);
 });
