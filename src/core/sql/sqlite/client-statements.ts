@@ -15,7 +15,6 @@ import {
   type Compiler,
   type CompilerOwner,
   interrupted,
-  noMemory,
   type Prepared,
   type Reuse,
 } from "./compiler.ts";
@@ -29,6 +28,7 @@ import type { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
 import type { TableGuard } from "./table-guard.ts";
 import { textRows } from "./text-rows.ts";
+import { noMemory } from "./transient-errors.ts";
 
 const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${indexBytesMax}, '', sql) FROM main.sqlite_schema WHERE type = 'index'`;
 const needsOrdinaryConnection: SqlError = { code: ResultCode.auth, message: notShort };

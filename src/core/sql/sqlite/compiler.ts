@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { outOfMemory, preparePersistent, ResultCode } from "../bindings/mod.ts";
+import { preparePersistent, ResultCode } from "../bindings/mod.ts";
 import { type StatementKind, statementKind } from "../words/mod.ts";
 import type { ConnectionOptions, PreparedText, SqlError } from "./api.ts";
 import type { Authorizer } from "./authorizer.ts";
@@ -8,7 +8,6 @@ import { SqlWindow } from "./sql-window.ts";
 import { Statement, type StatementOwner } from "./statement.ts";
 import { isReusableKind, StatementFacts, traitsOf } from "./statement-facts.ts";
 
-export const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
 export const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupted" };
 const noText = new Uint8Array(0);
 

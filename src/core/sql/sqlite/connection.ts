@@ -26,7 +26,7 @@ import type {
 import { Attachments } from "./attachments.ts";
 import { Authorizer, type Role } from "./authorizer.ts";
 import { ClientStatements } from "./client-statements.ts";
-import { Compiler, interrupted, noMemory } from "./compiler.ts";
+import { Compiler, interrupted } from "./compiler.ts";
 import { Settings } from "./connection-settings.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
 import type { InstanceState, NativeConnection } from "./instance-state.ts";
@@ -39,7 +39,7 @@ import type { Statement } from "./statement.ts";
 import { hasDeferredViolations, memoryUse, SchemaMemory } from "./status-counters.ts";
 import { TableGuard } from "./table-guard.ts";
 import { textRows } from "./text-rows.ts";
-import { NotedErrors } from "./transient-errors.ts";
+import { NotedErrors, noMemory } from "./transient-errors.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 /** VM steps between two interrupt checks. That is a check every 20 to 50 µs. */

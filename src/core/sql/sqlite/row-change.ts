@@ -1,7 +1,7 @@
 import { Action, type Heap, ResultCode } from "../bindings/mod.ts";
 import type { ChangedValue, RowChange, TransientErrors } from "./api.ts";
-import { noMemory } from "./compiler.ts";
 import type { NativeConnection } from "./instance-state.ts";
+import { noMemory } from "./transient-errors.ts";
 
 const operations: Readonly<Record<number, RowChange["operation"]>> = {
   [Action.insert]: "insert",

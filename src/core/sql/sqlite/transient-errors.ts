@@ -8,8 +8,10 @@
  * So the connection notes each such error, whoever has run the SQL, until the executor has passed it on. Meanwhile no statement of a client
  * begins. If the error is still there where a statement, a commit or a request would succeed, the request fails or runs again instead.
  */
-import { isTransientCode, ResultCode, UnusableConnection } from "../bindings/mod.ts";
+import { isTransientCode, outOfMemory, ResultCode, UnusableConnection } from "../bindings/mod.ts";
 import type { SqlError, TransientErrors } from "./api.ts";
+
+export const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
 
 export class NotedErrors implements TransientErrors {
   unreported: SqlError | null = null;
