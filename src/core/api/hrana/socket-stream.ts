@@ -10,7 +10,7 @@ import {
   textsLengthMax,
 } from "../../sql/request/mod.ts";
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
-import { readTransactionVerb, type TransactionVerb, WordReader } from "../../sql/words/mod.ts";
+import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
 import { type ClientRequest, type Pause, withTexts } from "./client-message.ts";
 import { bufferResponse, cursorEnd, ResponseText, responseTooLarge } from "./response-text.ts";
@@ -157,10 +157,10 @@ export class SocketStream {
 
   /** Handles a request in a transaction that the server has ended. */
   #afterLoss(request: Uint8Array, lost: string): SocketResponse {
-    const verb = verbIn(request);
-    if (verb === "commit" || verb === "rollback") this.#lost = null;
+    const ending = endingIn(request);
+    if (ending !== null) this.#lost = null;
     // Nothing is left to roll back.
-    return verb === "rollback" ? done(rolledBack) : failed(lost);
+    return ending === "rollback" ? done(rolledBack) : failed(lost);
   }
 
   /** Returns the reply to a request that has failed as a whole. The status 400 ends the stream's state, except for its settings. */
@@ -230,14 +230,14 @@ const responseTo = (type: string): SocketResponse => done(JSON.stringify({ type 
 
 const rolledBack = JSON.stringify({ type: "execute", result: emptyResult });
 
-/** Returns the transaction verb that is all of a request, or null. */
-function verbIn(request: Uint8Array): TransactionVerb["type"] | null {
+/** Returns how a request ends its transaction, or null if it doesn't. */
+function endingIn(request: Uint8Array): "commit" | "rollback" | null {
   if (request.length > verbBytesMax) return null;
   const { type, stmt } = JSON.parse(textOf(request));
   if (type !== "execute" || typeof stmt?.sql !== "string") return null;
   const sql = encoder.encode(stmt.sql);
   const verb = readTransactionVerb(sql);
-  return verb === null || !new WordReader(sql, verb.end).isAtEnd ? null : verb.type;
+  return verb === null || verb.type === "begin" || !new WordReader(sql, verb.end).isAtEnd ? null : verb.type;
 }
 
 /** Returns whether a BEGIN is certainly the first statement that a request runs. */

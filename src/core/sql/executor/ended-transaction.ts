@@ -30,7 +30,7 @@ export function bodyAfterRollback(baton: string, { format, body }: StreamRequest
   const parsed = parseHrana(format, body, newStream);
   const [first] = parsed.ok ? parsed.value.statements : [];
   if (first === undefined || readTransactionVerb(first.sql)?.type !== "begin") return null;
-  // A baton is random and needs no escapes, so its text occurs nowhere else in the body.
+  // A baton has a random ID, so its text occurs nowhere else. If the client has escaped it differently, the request is refused.
   const text = textOf(body);
   const renewed = text.replace(JSON.stringify(baton), () => JSON.stringify(encodeBaton({ ...newStream, settings })));
   return renewed === text ? null : new TextEncoder().encode(renewed);

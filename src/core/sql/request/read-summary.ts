@@ -16,7 +16,10 @@ const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${statefulBaton})"`);
 const lastRequests = /"(?:sql|type)"\s*:\s*"([^"]*)/g;
 const isEnding = beginsWith("commit", "end", "rollback", "close");
 
-const [space, quote, backslash, colon] = [0x20, 0x22, 0x5c, 0x3a];
+const space = 0x20;
+const quote = 0x22;
+const backslash = 0x5c;
+const colon = 0x3a;
 /** JSON nesting depth of a pipeline's requests. An `sql` member at this depth is not a single statement to execute. */
 const requestDepth = 3;
 const decoder = new TextDecoder();

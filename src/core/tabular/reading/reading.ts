@@ -143,7 +143,8 @@ function* openSheet(
 /** Returns whether a quoted value has the separators and line ends of whole rows, as it does between two stray quotes. */
 function swallowsRows(text: string, place: number, width: number, separator: Separator): boolean {
   const separatorCode = separator.charCodeAt(0);
-  let [count, isFirstLine] = [1, true];
+  let count = 1;
+  let isFirstLine = true;
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
     if (code === separatorCode) count++;
