@@ -146,7 +146,9 @@ test("a follower without disk space for the leader's snapshot is not ready until
   await replica.start(["-raft-non-voter", "-join", leader.raftAddress]);
   await replica.stop();
   await write(leader, "CREATE TABLE foo AS SELECT randomblob(12000000)");
-  await ask(leader, "/snapshot", { method: "POST" });
+  // After a clean stop, the leader has no entries left to send. `/snapshot` would fail while one of the node's own reads is running.
+  await leader.stop();
+  await leader.start();
   disk.fill();
   await replica.launch(["-raft-non-voter"]);
   const reason = async (): Promise<string> => (await ask(replica, "/status?key=store.disk_full")).text;
