@@ -7,5 +7,5 @@ export const build = {
   buildTime: "unknown",
   compiler: "none",
   /** Version in the pinned WASM package, so it is known before a thread has loaded SQLite. */
-  sqliteVersion: "3.54.1",
+  sqliteVersion: "3.55.0",
 } as const;

@@ -19,7 +19,7 @@ export interface HostEnvironment {
   readonly hardMemoryBytes?: number;
   /** As in the `Process` port. */
   readonly runtimeBytes: number;
-  /** `3.54.1`. */
+  /** `3.55.0`. */
   readonly sqliteVersion: string;
   /** Makes a path absolute. */
   resolvePath(path: string): string;

@@ -10,7 +10,7 @@ const reserveBytesMax = 96 * 1024 * 1024;
 const notSupported = 52;
 /** libc's system calls for files. They are never needed, because SQLite only has our VFS. */
 const fileCalls =
-  "chmod faccessat fchmod fchown32 fcntl64 fstat64 ftruncate64 getcwd ioctl lstat64 mkdirat newfstatat openat readlinkat rmdir stat64 unlinkat utimensat";
+  "chmod faccessat fchmod fchown32 fcntl64 fstat64 ftruncate64 getcwd geteuid32 ioctl lstat64 mkdirat newfstatat openat readlinkat rmdir stat64 unlinkat utimensat";
 const streamCalls = "fd_close fd_fdstat_get fd_read fd_seek fd_sync fd_write";
 
 const refusing = (names: string, prefix: string, result: number): Readonly<Record<string, () => number>> =>

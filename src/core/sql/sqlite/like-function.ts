@@ -10,7 +10,7 @@ import type { Heap } from "../bindings/mod.ts";
 export const likePragma = "case_sensitive_like";
 
 /** Offsets in SQLite's private structures `sqlite3`, `HashElem` and `FuncDef`. The tests fail if a new SQLite moves them. */
-const inConnection = { functions: 440 } as const;
+const inConnection = { functions: 448 } as const;
 const inEntry = { next: 0, definition: 8, name: 12 } as const;
 const inDefinition = { flags: 4, next: 12 } as const;
 const deterministicFlag = 0x800;

@@ -6,7 +6,7 @@ import { decodeWasm, isSameFunction, type RawFunction, readFunction, WasmModule 
 
 /** The code of `lengthFunc` in SQLite's build, as base64. */
 const original =
-  "AQN/AkACQAJAAkAgAigCACICLwEQQT9xQZCdA2otAABBAWsOBAAAAQACCyAAIAIQjAIQqwIPCyACEGQiAkUNASACIQQDQCACLAAAIgNBAEoEQCACQQFqIQIMAQsgAwRAIAQhAwNAIAIiBUEBaiECIAMhBCADQQFqIQMgBSwAAUFASA0ACwwBCwsgACACIARrEKsCDwsgABCuAgsL";
+  "AwF/AX8BfwJAAkACQAJAIAIoAgAiAi8BEEE/cUHQpgNqLQAAQQFrDgQAAAEAAgsgACACEI8CEK4CDwsgAhBmIgJFDQEgAiEEA0AgAiwAACIDQQBKBEAgAkEBaiECDAELIAMEQCAEIQMDQCACIgVBAWohAiADIQQgA0EBaiEDIAUsAAFBQEgNAAsMAQsLIAAgAiAEaxCuAg8LIAAQsQILCw==";
 
 /** Size of the instruction that starts a loop. */
 const loopStartBytes = 2;

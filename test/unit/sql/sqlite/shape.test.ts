@@ -55,3 +55,14 @@ test("a reader with a cached schema immediately sees a table that was created or
   statement.release();
   expect(() => rows(connection, "SELECT * FROM t")).toThrow("no such table: t");
 });
+
+test("a rename that would turn a view's NATURAL JOIN into a cross join is refused", () => {
+  const { writer } = database(
+    sqlite,
+    `CREATE TABLE item(sku, name); CREATE TABLE stock(sku, n);
+     INSERT INTO item VALUES(1, 'tea'), (2, 'jam'); INSERT INTO stock VALUES(1, 5), (2, 7);
+     CREATE VIEW shelf AS SELECT name, n FROM item NATURAL JOIN stock`,
+  );
+  expect(() => rows(writer, "ALTER TABLE item RENAME sku TO code")).toThrow("participates in a NATURAL JOIN");
+  expect(rows(writer, "SELECT count(*) FROM shelf")).toEqual([[2]]);
+});
