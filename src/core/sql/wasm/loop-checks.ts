@@ -32,9 +32,9 @@ const resetExport = "quolite_reset";
 
 /**
  * How a loop iteration is charged. `check`: it uses fuel. `tally`: it only counts in a local variable, which is charged
- * at the function's next check or return. That is cheaper, but the loop must end by itself. `free`: not at all.
+ * at the function's next check or return. That is cheaper, but the loop must end by itself.
  */
-type LoopCost = "check" | "tally" | "free";
+type LoopCost = "check" | "tally";
 
 /** Where a function gets checks. Null if it gets none. */
 type Plan = { readonly checksEntry: boolean; costOf(loop: Loop): LoopCost } | null;
@@ -76,7 +76,6 @@ function checkFunction(body: FunctionBody, plan: Plan, spend: Code): Parts {
   const inserts: Readonly<Record<LoopCost | "bulk" | "return", Code>> = {
     check: hasTally ? [...nextRound, ...constant(0), ...setTally, ...spend] : [...constant(1), ...spend],
     tally: [...nextRound, ...setTally],
-    free: [],
     bulk: [
       ...[...indexed(Instruction.teeLocal, locals + 1), ...getLength],
       ...[...constant(bytesPerFuelLog), Instruction.shiftRight, ...spend],
@@ -182,9 +181,7 @@ function withoutMatchRecursion(module: WasmModule): WasmModule {
 
 /**
  * Returns SQLite's build with checks and faster routines, or the same bytes if it has them. Checks cost most in `LIKE` and in searches
- * of a B-tree, despite these exceptions:
- * - A leaf loop passes over one value at most, so it only tallies.
- * - The dispatch loop of the bytecode interpreter, which is the largest function, calls SQLite's own progress handler.
+ * of a B-tree. A leaf loop passes over one value at most, so it only tallies.
  *
  * The allocator gets no checks at all. Its state is the only one that connections share, so that leaving any other function
  * halfway harms no connection but the running one.
@@ -201,14 +198,8 @@ export function withSqliteChecks(bytes: Uint8Array<ArrayBuffer>): Uint8Array<Arr
   );
   for (const { callees } of allocator)
     for (const callee of callees.flatMap((at) => bodyOf(at) ?? [])) allocator.add(callee);
-  const interpreter = functions.reduce((one, other) => (other.bytes.length > one.bytes.length ? other : one));
-  return addChecks(module, functions, (body) => {
-    const costOf = ({ at, end, isLeaf }: Loop): LoopCost => {
-      if (body === interpreter) return end - at > body.bytes.length / 2 ? "free" : "check";
-      return isLeaf ? "tally" : "check";
-    };
-    return allocator.has(body) ? null : { checksEntry: false, costOf };
-  });
+  const plan: Plan = { checksEntry: false, costOf: ({ isLeaf }) => (isLeaf ? "tally" : "check") };
+  return addChecks(module, functions, (body) => (allocator.has(body) ? null : plan));
 }
 
 /** Gives an instance its fuel, and the table index of the function that its checks call. */
