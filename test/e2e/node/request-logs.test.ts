@@ -127,7 +127,7 @@ test("the logs and the activity explain forwarded requests, and a drop's time re
   await send("/db/execute?db=acme&transaction", ["DROP TABLE coupons", "CREATE TABLE afterwards(a)"]);
   const drop = /schema change user=admin client=via:n2 db=acme before=(\S+) outcome=ok sql="DROP TABLE coupons"/;
   await logged(drop);
-  await logged(/forwarding user=admin client=\S*127\.0\.0\.1 db=acme sql="DROP TABLE coupons/, follower);
+  await logged(/forwarding user=admin client=\S*127\.0\.0\.1 db=acme sql="DROP TABLE coupons"/, follower);
   await eventually(() => expect(restored()).toContain("afterwards"));
   const before = restored("-timestamp", drop.exec(leader.output)?.[1] ?? "");
   expect(before).toContain("CREATE TABLE coupons");

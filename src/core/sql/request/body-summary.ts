@@ -4,6 +4,7 @@
  */
 import { decodeContinuation, parseJson } from "../../base/mod.ts";
 import { type BodyFormat, isHrana } from "../results/mod.ts";
+import { beginsWith, statementRanges } from "../words/mod.ts";
 import { joinBatch, lengthBytes, splitBatch } from "./batch.ts";
 import { decodeBaton } from "./hrana-stream.ts";
 import { type KnownSchema, sqlSummary } from "./sql-summary.ts";
@@ -14,6 +15,9 @@ const bodyHeadBytes = 16 * 1024;
 const partHeadBytes = 4 * 1024;
 const statementsMax = 3;
 const shownMax = 1024;
+const unknownSql = "(unknown SQL)";
+const encoder = new TextEncoder();
+const isSchemaChange = beginsWith("create", "alter", "drop");
 
 /** A string, which may lack its end, a whole number, or a sign. */
 const jsonToken = /"((?:[^"\\]|\\[^u]|\\u\w{4})*)"?|\d+|[[\]{}:,]/g;
@@ -76,13 +80,34 @@ export function bodyHead(format: BodyFormat | null, body: Uint8Array): Uint8Arra
 export function bodySummary(format: BodyFormat | null, body: Uint8Array, schema?: KnownSchema): string {
   if (format === null) return "(change of databases or tokens)";
   const shown = new Set<string>();
-  let fallback = "(unknown SQL)";
+  let fallback = unknownSql;
   for (const text of textsOf(format, body.subarray(0, bodyHeadBytes))) {
-    const summary = sqlSummary(new TextEncoder().encode(text), undefined, schema);
+    const summary = sqlSummary(encoder.encode(text), undefined, schema);
     if (summary.toUpperCase().startsWith("BEGIN") && !summary.includes(";")) fallback = summary;
     else if (summary !== "") shown.add(summary);
     if (shown.size === statementsMax) break;
   }
   const joined = [...shown].join("; ") || fallback;
   return joined.length > shownMax ? `${joined.slice(0, shownMax - 1)}…` : joined;
+}
+
+/**
+ * Returns a body's first schema change for a log, up to its first value. SQLite has not accepted this SQL, and after a misplaced
+ * quote, values can't be told from names.
+ */
+export function schemaChangeSummary(format: BodyFormat | null, body: Uint8Array): string {
+  for (const text of format === null ? [] : textsOf(format, body.subarray(0, bodyHeadBytes))) {
+    for (const range of statementRanges(text)) {
+      const sql = text.slice(...range);
+      if (isSchemaChange(sql)) return summaryToFirstValue(sql);
+    }
+  }
+  return unknownSql;
+}
+
+function summaryToFirstValue(sql: string): string {
+  const whole = sqlSummary(encoder.encode(sql));
+  // A summary has a question mark for each value.
+  const valueAt = whole.indexOf("?");
+  return valueAt < 0 || valueAt === whole.length - 1 ? whole : `${whole.slice(0, valueAt + 1)}…`;
 }

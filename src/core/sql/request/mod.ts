@@ -13,7 +13,7 @@ export {
 export { bindHrana, bindParameters, bindValues, notEnough } from "./binder.ts";
 export { parseBody, refusedBody } from "./body-parser.ts";
 export type { ParseMemory } from "./body-reader.ts";
-export { bodyHead, bodySummary } from "./body-summary.ts";
+export { bodyHead, bodySummary, schemaChangeSummary } from "./body-summary.ts";
 export {
   type DatabaseCommand,
   type DatabaseCommandReply,

@@ -1,5 +1,11 @@
 import { expect, test } from "vitest";
-import { bodySummary, encodeBaton, joinBatch, newStream } from "../../../../src/core/sql/request/mod.ts";
+import {
+  bodySummary,
+  encodeBaton,
+  joinBatch,
+  newStream,
+  schemaChangeSummary,
+} from "../../../../src/core/sql/request/mod.ts";
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const json = (value: unknown) => bytesOf(JSON.stringify(value));
@@ -24,4 +30,21 @@ test("a body shows its first three statements, or else its BEGIN", () => {
   const tables = ["a", "b", "c", "d"].map((name) => `DELETE FROM ${name}`);
   expect(bodySummary("json", json(["BEGIN", ...tables]))).toBe(tables.slice(0, 3).join("; "));
   expect(bodySummary("json", json(["BEGIN"]))).toBe("BEGIN");
+});
+
+test.for([
+  [["DROP TABLE coupons"], "DROP TABLE coupons"],
+  [["BEGIN; SELECT 'secret'; CREATE INDEX i ON t(a); DROP TABLE u"], "CREATE INDEX i ON t(a)"],
+  [["CREATE TABLE t(a)", "INSERT INTO t VALUES('O'Brien', 'secret')"], "CREATE TABLE t(a)"],
+  [["CREATE TABLE t(a); INSERT INTO t VALUES(secret)"], "CREATE TABLE t(a)"],
+  [["SELECT 'O'Brien', 'secret'", "ALTER TABLE t ADD b DEFAULT 'secret'"], "ALTER TABLE t ADD b DEFAULT ?"],
+  [["CREATE TABLE t AS SELECT 'O'Brien', 'secret'"], "CREATE TABLE t AS SELECT ?…"],
+  [["CREATE TABLE t AS SELECT 'dogs' bone', 'secret', 'cats' milk'"], "CREATE TABLE t AS SELECT ?…"],
+  [['CREATE TABLE t AS SELECT "5" nail", "secret"'], "CREATE TABLE t AS SELECT ?…"],
+  [
+    ["CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 'it's secret'; END"],
+    "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT ?…",
+  ],
+] as const)("a log shows only the first schema change of %j, up to its first value", ([statements, logged]) => {
+  expect(schemaChangeSummary("json", json(statements))).toBe(logged);
 });
