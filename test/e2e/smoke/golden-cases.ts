@@ -82,7 +82,7 @@ export const goldenCases: readonly GoldenCase[] = [
   execute("10", ["INSERT INTO foo(name) VALUES('d'); -- note"], `{"results":[{"last_insert_id":5,"rows_affected":1}]}`),
   query("10, the row is there", ["SELECT name FROM foo WHERE id=5"], /"values":\[\["d"\]\]/),
   query("11", ["SELECT 1; SELECT 2"], `{"results":[{"columns":["2"],"types":["integer"],"values":[[2]]}]}`),
-  query("12", ["SELECT 1;;"], `{"results":[{}]}`),
+  query("12", ["SELECT 1;;"], `{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}`),
   query(
     "13",
     ["INSERT INTO foo(name) VALUES('z')"],

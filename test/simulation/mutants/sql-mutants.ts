@@ -47,7 +47,7 @@ export const sqlMutants: readonly Mutant[] = [
     name: "script-skips-writes",
     about: "a string that begins with BEGIN or a RETURNING runs only its last statement",
     file: "src/core/sql/executor/rqlite-script.ts",
-    from: " && rules.skips(statement, sql, from)",
+    from: " && rules.skips(statement, sql, from, scope.isAutocommit)",
     to: "",
     ...search,
   },

@@ -13,7 +13,7 @@ export {
   wholeSchema,
 } from "./sql-text.ts";
 export { type Change, changesOf, isWrite, type Write } from "./statement-changes.ts";
-export { scriptEffect, statementEffect, storesNoData } from "./statement-effect.ts";
+export { type StatementEffect, scriptEffect, statementEffect, storesNoData } from "./statement-effect.ts";
 export { type StatementKind, statementKind } from "./statement-kind.ts";
 export { templateOf } from "./statement-template.ts";
 export {

@@ -8,17 +8,17 @@ const insert = (id: number): string => `INSERT INTO t VALUES(${id}, ${id})`;
 const idEntry = (id: number): string => `{"columns":["id"],"types":["integer"],"values":[[${id}]]}`;
 const newest = "SELECT max(id) AS id FROM t";
 const refused = '{"error":"attempt to change database via query operation"}';
-const comments = ["; -- note", ";--", "; /* ; DELETE FROM t */\n", "; /* open", ";; -- a\n/* b */ ;"];
+const endings = ["; -- note", ";--", "; /* ; DELETE FROM t */\n", "; /* open", ";; -- a\n/* b */ ;", ";;", "; ;\n"];
 
 describe("the text after a string's last statement", () => {
-  test.each(comments)("%j doesn't hide the rows of a query", (ending) => {
+  test.each(endings)("%j doesn't hide the rows of a query", (ending) => {
     const made = database();
     const body = [`SELECT 1 AS id${ending}`, [`/* first */; SELECT ?; SELECT ? AS id${ending}`, 1, 2]];
     for (const answer of [made.query(body), made.request(body), made.inGroup("request", body)])
       expect(answer).toBe(entries(idEntry(1), idEntry(2)));
   });
 
-  test.each([...comments, ";;", "; ;\n"])("%j changes neither the effect nor the result of a write", (ending) => {
+  test.each(endings)("%j changes neither the effect nor the result of a write", (ending) => {
     const made = database();
     const returning = (id: number): string[] => [`${insert(id)} RETURNING id${ending}`];
     expect(made.execute(returning(1))).toBe(entries(idEntry(1)));
@@ -115,12 +115,37 @@ describe("a string that returns rows and contains a write", () => {
 });
 
 describe("a string without a write", () => {
-  test("begins and ends the transaction of another string's write", () => {
-    const made = database();
-    expect(made.request(["BEGIN; SELECT 1", insert(1), "ROLLBACK; SELECT 1"])).not.toContain("error");
-    expect(made.request(["BEGIN", insert(2), "SELECT 1; COMMIT; SELECT 1"])).not.toContain("error");
-    expect(rows(made)).toBe('"2"');
-  });
+  const one = insert(1);
+  const two = insert(2);
+  const leftOpen = "transaction left open";
+  test.for([
+    { body: ["BEGIN; SELECT 1", one], stored: "1" },
+    { body: ["SELECT 1; BEGIN IMMEDIATE; SELECT 1", one], stored: "1" },
+    { body: ["SAVEPOINT a; SELECT 1", one], stored: "1" },
+    { body: [one, "BEGIN; SELECT 1"], stored: "1" },
+    { body: [one, "SELECT 1; COMMIT; SELECT 1"], stored: "1" },
+    { body: ["BEGIN", one, "COMMIT", "BEGIN; SELECT 1", two], stored: "1,2" },
+    { body: ["BEGIN; SELECT 1; COMMIT; BEGIN; SELECT 1", one], stored: "1" },
+    { body: ["BEGIN; SELECT 1", one], transaction: true, stored: "1" },
+    { body: ["BEGIN; SELECT 1", one, "COMMIT"], stored: "1" },
+    { body: ["BEGIN; SELECT 1", `${one}; END`], stored: "1" },
+    { body: ["BEGIN", one, "SELECT 1; COMMIT; SELECT 1"], stored: "1" },
+    { body: ["BEGIN; SELECT 1", one, "ROLLBACK; SELECT 1", two], stored: "2" },
+    { body: ["SAVEPOINT a; SELECT 1", one, "ROLLBACK TO a; RELEASE a; SELECT 1", two], stored: "2" },
+    { body: ["BEGIN", one, "SAVEPOINT a; SELECT 1", two, "ROLLBACK TO a", "COMMIT"], stored: "1" },
+    { body: ["BEGIN", one], error: leftOpen },
+    { body: ["SELECT 1; BEGIN", one], error: leftOpen },
+    { body: [`BEGIN; ${one}; SELECT 1`], error: leftOpen },
+  ])(
+    "begins or ends a transaction only together with its counterpart: %j",
+    ({ body, transaction = false, stored, error }) => {
+      const made = database();
+      const answer = made.request(body, { transaction });
+      if (error === undefined) expect(answer).not.toContain("error");
+      else expect(answer).toContain(error);
+      expect(rows(made)).toBe(JSON.stringify(stored ?? null));
+    },
+  );
 
   test.each(["SELECT json('{')", "BEGIN", "COMMIT", "BEGIN IMMEDIATE", "EXPLAIN DELETE FROM t", "PRAGMA user_version"])(
     "otherwise runs only its last statement, as in rqlite: %s",

@@ -168,7 +168,7 @@ describe("rows", () => {
     expect(entry("PRAGMA foreign_keys=1")).toBe("{}");
     expect(entry("PRAGMA foreign_keys=1", { associative: true })).toBe('{"rows":[]}');
     expect(entry("-- nothing")).toBe("{}");
-    expect(entry("SELECT 1;;", { associative: true })).toBe('{"rows":[]}');
+    expect(entry(";;", { associative: true })).toBe('{"rows":[]}');
     expect(entry("SELECT 1 AS a WHERE 0", { associative: true })).toBe('{"types":{"a":""},"rows":[]}');
     expect(entry("PRAGMA foreign_keys")).toContain("[[0]]");
   });
