@@ -76,6 +76,24 @@ test.each([
   });
 });
 
+test("migrate refuses unmarked undo SQL, also in a dry run, but accepts it in a step that is applied", async () => {
+  const step = "CREATE TABLE a(x);\n-- Rollback: drop it again\nDROP TABLE a;\nCREATE TABLE b(x);";
+  const steps = mkdtempSync(join(tmpdir(), "quolite-steps-"));
+  onTestFinished(() => rmSync(steps, { recursive: true }));
+  writeFileSync(join(steps, "1.sql"), step);
+  const tenant = await db.databases.create("undo");
+  const migrate = (...flags: string[]) => run("migrate", "-db", "undo", ...flags, steps);
+  const refused = { code: 1, error: expect.stringContaining('1.sql: line 2 has "-- Rollback: drop it again"') };
+  expect(await migrate("-dry-run")).toMatchObject(refused);
+  expect(await migrate()).toMatchObject(refused);
+  expect(await tenant.query("SELECT name FROM sqlite_schema")).toEqual([]);
+
+  // The library runs and records the whole text, as earlier releases of the command did.
+  await tenant.migrate([{ name: "1.sql", sql: step }]);
+  writeFileSync(join(steps, "2.sql"), "CREATE TABLE c(x)");
+  expect(await migrate()).toMatchObject({ code: 0, error: "", out: "migrated from version 1 to 2\n" });
+});
+
 test.each(["-fk", "bench", "restore", "repair"])("quolite %s --help prints to stdout", async (word) => {
   const out = expect.stringContaining(`Usage: quolite ${word === "-fk" ? "[flags]" : word}`);
   expect(await run(word, "--help")).toMatchObject({ code: 0, out, error: "" });

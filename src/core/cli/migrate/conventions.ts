@@ -103,6 +103,12 @@ export const plainWords = {
   rollback: /^[-=*#@+[/\s]+(?:rollback|undo|revert|downgrade)(?: migration| script| sql)?[-=*#:\]/\s]*$/,
   /** `-- down payment` */
   unlikelyDown: /^--\s*down\b/i,
+  /** A comment in lower case that begins with a word for undoing. Its groups are the word and the rest. */
+  undoing:
+    /^[^a-z]*(?:to |migrat(?:e|ion):? )?(down(?:grade)?|roll(?:ing)?[- ]?back|undo|rever(?:t|se))(?:ing)?(?![a-z])(.*)/s,
+  /** What follows that word in a heading, which has no subject of its own: `-- Down SQL` or `-- Undo the above:`, but not `-- Undo step 12`. */
+  restOfHeading:
+    /^(?:[ _](?:the|this|above|all|everything|migrations?|steps?|changes?|statements?|manually))*(?: *$| *(?![-/#]\w)[^\w '"`]|[ _](?:sql|script|section|instructions|plan|if|in case|for)\b)/,
   /** Words by which the names of two files can differ, as in `1_notes_up.sql` and `1_notes_down.sql`. */
   upInName: /^(?:up|do|upgrade|forward|apply|v)$/,
   downInName: /^(?:down|undo|downgrade|rollback|revert|u)$/,

@@ -1,26 +1,14 @@
 /**
- * Tells `-- Up` and `-- Down` from ordinary comments. Either mistake loses data: undo SQL would run, or half of a step would not. So a
- * comment is judged by its words and by the SQL around it, and a file is refused if its undo SQL might run.
+ * Tells `-- Up` and `-- Down` from ordinary comments. `plainMarkers` decides where a file is cut. That is frozen, because a step's recorded
+ * hash covers the SQL that remains. `commentAboveUndo` then refuses a file if that SQL still undoes itself. It cuts nothing, so it has no effect
+ * on an applied step.
  */
 import { codeOf, statementRanges, type Token, tokenAt, wordOf } from "../../sql/words/mod.ts";
 import { plainWords } from "./conventions.ts";
-import { mayUndo, onlyAdds } from "./undoing.ts";
+import { mayUndo, onlyAdds, statementsOf, undoes } from "./undoing.ts";
 
 /** A `doubtful` comment stops the step. A `lookalike` only reads like a marker, so the SQL after it runs with a warning. */
 export type Marker = "up" | "down" | "doubtful" | "lookalike";
-
-interface Context {
-  /** Where the file has its first `-- Up`. */
-  readonly up: "before" | "after" | "nowhere";
-  readonly hasClearDown: boolean;
-  readonly followsSql: boolean;
-  /** Whether the next statement, apart from PRAGMAs and BEGIN, drops or deletes something. */
-  readonly precedesRemoval: boolean;
-  /** Whether another comment with words follows, which may be undo SQL that is commented out. */
-  readonly precedesRemark: boolean;
-  /** Whether the SQL after the comment may undo the SQL before it. */
-  readonly undoes: boolean;
-}
 
 const verb =
   /^(?:alter|analyze|begin|commit|create|delete|drop|insert|pragma|reindex|replace|savepoint|select|update|vacuum|with|;)$/;
@@ -51,10 +39,10 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
       // A second up section needs a down section of its own, or else it may be a remark within the undo SQL.
       const isRemark: boolean = isDown && comment !== firstUp && comment.start > (lastDown?.start ?? 0);
       marker = isRemark ? "doubtful" : "up";
-    } else if (!isDown && tokenAt(sql, comment.end) !== null) {
-      const context = contextOf(sql, comment, firstUp, lastDown !== undefined);
-      marker = notes.includes(comment) ? noteMarker(comment.text, context) : downMarker(comment.text, context);
-    }
+    } else if (isDown || tokenAt(sql, comment.end) === null) continue;
+    else if (!notes.includes(comment)) marker = downMarker(sql, comment, firstUp, lastDown !== undefined);
+    // A note with the words of a clear marker gets a warning, because the step may instead be empty.
+    else if (firstUp && firstUp.start < comment.start && down.test(comment.text)) marker = "lookalike";
     if (marker === null) continue;
     markers.set(comment, marker);
     isDown = marker === "down" || marker === "doubtful";
@@ -71,75 +59,102 @@ function isNote(sql: string, { start, end, text }: Token, ups: readonly Token[])
   if (up !== undefined && mayLoseData(code)) return false;
   // In a file with `-- Up`, a clear marker can be a note only between the first `-- Up` and the SQL.
   if (ups.length > 0 && plainWords.down.test(text) && (up !== ups[0] || !isInHeader)) return false;
-  const remarks = sql
-    .slice(start, tokenAt(sql, end)?.start)
-    .split(/[:\n]/)
-    .slice(1)
-    .map((line) => line.replace(/^\W+/, ""));
-  const quotesSql = remarks.some((line) => statementStart.test(codeOf(line)));
+  const remarks = remarksOf(sql, start, end);
   const areBare = [(up ?? ups[0])?.text ?? "", text].every((one) => plainWords.bare.test(one));
   const isDescribed = remarks.some((line) => line !== "");
   // No part of a file that only adds can undo another.
   if (isInHeader && isDescribed && !areBare && onlyAdds(sql)) return true;
   // The down section comes first in this file, unless it is a description without SQL.
   if (up === undefined && ups[0] !== undefined) return codeOf(sql.slice(end, ups[0].start)) === "";
-  if (describesRemoval(text, remarks, code)) return false;
+  if (plainWords.down.test(text) && describesRemoval(remarks, code)) return false;
   // As a marker, a comment in the header would leave nothing of the step.
-  if (isInHeader) return quotesSql || (text.includes(":") && isDescribed);
-  return quotesSql && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
+  if (isInHeader) return quotesSql(remarks) || (text.includes(":") && isDescribed);
+  return quotesSql(remarks) && onlyAdds(sql.slice(end)) && !mayUndo(sql.slice(end), sql.slice(0, start));
 }
+
+/** Returns what a comment and those below it say after the first colon or line end. */
+const remarksOf = (sql: string, start: number, end: number): readonly string[] =>
+  sql
+    .slice(start, tokenAt(sql, end)?.start)
+    .split(/[:\n]/)
+    .slice(1)
+    .map((line) => line.replace(/^\W+/, ""));
+
+const quotesSql = (remarks: readonly string[]): boolean => remarks.some((line) => statementStart.test(codeOf(line)));
 
 /** An overwrite counts only in SQL that begins like a down section, because many steps fill a column. */
 const mayLoseData = (code: string): boolean =>
   rowRemoval.test(code) || (removal.test(code) && laterOverwrite.test(code));
 
 /** A note on undoing a pure removal would create something, so a remark about removing describes the SQL itself. */
-const describesRemoval = (comment: string, remarks: readonly string[], code: string): boolean =>
-  plainWords.down.test(comment) &&
+const describesRemoval = (remarks: readonly string[], code: string): boolean =>
   rowRemoval.test(code) &&
   /^(?:drop|delete|remove)/.test(codeOf(remarks.join(" "))) &&
   !/; (?:create|insert|replace|update|alter [^;]* (?:add|rename))\b/.test(code);
 
-/** A note that would be a clear marker by its words gets a warning, because the step may instead be empty. */
-const noteMarker = (comment: string, { up }: Context): Marker | null =>
-  up === "before" && plainWords.down.test(comment) ? "lookalike" : null;
-
-function contextOf(sql: string, comment: Token, firstUp: Token | undefined, hasClearDown: boolean): Context {
-  return {
-    up: firstUp === undefined ? "nowhere" : firstUp.start < comment.start ? "before" : "after",
-    hasClearDown,
-    followsSql: tokenAt(sql.slice(0, comment.start), 0) !== null,
-    precedesRemoval: removal.test(codeOf(sql.slice(comment.end))),
-    precedesRemark: /\w/.test(sql.slice(comment.end, tokenAt(sql, comment.end)?.start)),
-    undoes: mayUndo(sql.slice(comment.end), sql.slice(0, comment.start)),
-  };
-}
-
-function downMarker(comment: string, context: Context): Marker | null {
-  const { up, hasClearDown, followsSql, precedesRemoval, undoes } = context;
-  const isClear = plainWords.down.test(comment);
+function downMarker(sql: string, comment: Token, firstUp: Token | undefined, hasClearDown: boolean): Marker | null {
+  const { start, end, text } = comment;
+  const isClear = plainWords.down.test(text);
+  const precedesUp = firstUp !== undefined && firstUp.start > start;
   // Many files describe their undoing in a header.
-  const isInHeader = !followsSql && up !== "after";
+  const isInHeader = !precedesUp && codeOf(sql.slice(0, start)) === "";
   if (!isClear && (hasClearDown || isInHeader)) return null;
-  if (up === "nowhere") return markerWithoutUp(comment, context);
-  const downIfRemoval = precedesRemoval ? "down" : "doubtful";
+  if (firstUp === undefined) return markerWithoutUp(sql, comment, isInHeader);
+  const removes = removal.test(codeOf(sql.slice(end)));
+  const downIfRemoval = removes ? "down" : "doubtful";
   if (isClear) return isInHeader ? downIfRemoval : "down";
-  if (plainWords.rollback.test(comment.toLowerCase())) return undoes ? downIfRemoval : "doubtful";
-  if (plainWords.likelyDown.test(comment)) return downIfRemoval;
-  if (!precedesRemoval) return null;
-  return undoes || up === "after" ? "doubtful" : "lookalike";
+  const conflicts = mayUndo(sql.slice(end), sql.slice(0, start));
+  if (plainWords.rollback.test(text.toLowerCase())) return conflicts ? downIfRemoval : "doubtful";
+  if (plainWords.likelyDown.test(text)) return downIfRemoval;
+  if (!removes) return null;
+  return conflicts || precedesUp ? "doubtful" : "lookalike";
 }
 
-/** Judges a comment in a file without `-- Up`. A step may well roll back an earlier one, but then it doesn't undo itself. */
-function markerWithoutUp(
-  comment: string,
-  { followsSql, undoes, precedesRemoval, precedesRemark }: Context,
-): Marker | null {
-  if (!followsSql) return precedesRemoval ? "doubtful" : null;
-  const suspect = undoes ? "doubtful" : "lookalike";
-  if (plainWords.down.test(comment)) return undoes && precedesRemoval ? "down" : suspect;
-  if (plainWords.rollback.test(comment.toLowerCase())) return precedesRemoval || !precedesRemark ? suspect : null;
-  return precedesRemoval && plainWords.likelyDown.test(comment) ? suspect : null;
+/** A step may well roll back an earlier one, but then it doesn't undo itself. */
+function markerWithoutUp(sql: string, { start, end, text }: Token, isInHeader: boolean): Marker | null {
+  const removes = removal.test(codeOf(sql.slice(end)));
+  if (isInHeader) return removes ? "doubtful" : null;
+  const suspect = mayUndo(sql.slice(end), sql.slice(0, start)) ? "doubtful" : "lookalike";
+  if (plainWords.down.test(text)) return suspect === "doubtful" && removes ? "down" : suspect;
+  const precedesRemark = /\w/.test(sql.slice(end, tokenAt(sql, end)?.start));
+  if (plainWords.rollback.test(text.toLowerCase())) return removes || !precedesRemark ? suspect : null;
+  return removes && plainWords.likelyDown.test(text) ? suspect : null;
+}
+
+/** Finds the first comment that begins with a word for undoing, and whose SQL undoes the SQL above it or is a lone down section. */
+export function commentAboveUndo(sql: string, comments: readonly Token[]): Token | undefined {
+  const worded = comments.filter(
+    (one) => plainWords.undoing.test(one.text.toLowerCase()) && isBetweenStatements(sql, one),
+  );
+  if (worded.length === 0) return undefined;
+  const parts = [0, ...worded.map(({ end }) => end)].map((from, at) =>
+    statementsOf(sql.slice(from, worded[at]?.start)),
+  );
+  return worded.find((comment, at) => {
+    const [, word, rest = ""] = plainWords.undoing.exec(comment.text.toLowerCase()) ?? [];
+    const isHeading = plainWords.restOfHeading.test(rest) || (word === "down" && rest.startsWith(" migration"));
+    const above = parts.slice(0, at + 1).flat();
+    if (above.some(({ effects }) => effects.length > 0)) return undoes(parts.slice(at + 1).flat(), above, isHeading);
+    return word === "down" && isHeading && isLoneDown(sql, comment, comments);
+  });
+}
+
+/** Tells a destructive down section from a step whose header says how to undo it. */
+function isLoneDown(sql: string, { start, end, text }: Token, comments: readonly Token[]): boolean {
+  const code = codeOf(sql.slice(end));
+  const remarks = remarksOf(sql, start, end);
+  const hasDescription = /down.*[:(-].*\w/i.test(text);
+  const up = comments.findLast((one) => one.start < (tokenAt(sql, end)?.start ?? 0) && plainWords.up.test(one.text));
+  if (up && (up.start > start || !mayLoseData(code))) return false;
+  const isPaired = hasDescription && up !== undefined && !plainWords.bare.test(up.text);
+  const deniesUndoing = /: (?:none|irreversible|not possible)\W*$/i.test(text);
+  const isRemoving = (line: string): boolean => describesRemoval([line], `; ${code}`);
+  if (isPaired || deniesUndoing || quotesSql(remarks)) return remarks.some(isRemoving);
+  if (!hasDescription && remarks.join("") === "") return /(?:^|; )(?:drop|delete|update|alter [^;]* drop)\b/.test(code);
+  if (!/(?:^|; )(?:create|insert)\b/.test(code))
+    return rowRemoval.test(code) || (!hasDescription && removal.test(code));
+  // Many steps begin by dropping the tables that they create.
+  return !hasDescription && rowRemoval.test(code.replaceAll("drop table if exists", ""));
 }
 
 /** Returns whether a comment begins a line outside of any statement. The last statement of a section may lack its semicolon. */

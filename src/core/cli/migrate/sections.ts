@@ -1,8 +1,10 @@
 /** Cuts the SQL that undoes a step out of its file. Only comments are markers, so the same words in a string mean nothing. */
 import { type Token, tokenAt } from "../../sql/words/mod.ts";
 import { allConventions, type Convention, conventions, plainWords } from "./conventions.ts";
-import { type Marker, plainMarkers } from "./plain-markers.ts";
+import { commentAboveUndo, type Marker, plainMarkers } from "./plain-markers.ts";
 import { mayUndo } from "./undoing.ts";
+
+type Markers = ReadonlyMap<Token, Marker>;
 
 export interface UpSection {
   /** The SQL that applies the step, on its original lines. */
@@ -20,14 +22,14 @@ export function upSection(file: string): UpSection {
   // Play doubles the semicolons that don't end a statement, even in strings.
   const text = convention === conventions.play ? file.replaceAll(";;", ";") : file;
   const markers = markersOf(text, commentsIn(text));
-  if (markers.size === 0) return { sql: file, refusal: null, warnings: [], convention, hasDown: false };
-  const sql = withoutDown(text, markers, convention);
-  const refusal = markerRefusal(text, markers, convention) ?? (convention ? directiveRefusal(sql, convention) : null);
+  const sql = markers.size === 0 ? file : withoutDown(text, markers, convention);
+  const refusal =
+    markerRefusal(text, markers, convention, sql) ?? (convention ? directiveRefusal(sql, convention) : null);
   const warnings = markerWarnings(text, markers, sql);
   return { sql, refusal, warnings, convention, hasDown: [...markers.values()].includes("down") };
 }
 
-function withoutDown(text: string, markers: ReadonlyMap<Token, Marker>, convention: Convention | undefined): string {
+function withoutDown(text: string, markers: Markers, convention: Convention | undefined): string {
   const markerAt = new Map([...markers].map(([{ start }, marker]) => [start, marker]));
   let sql = "";
   let copied = 0;
@@ -79,7 +81,7 @@ function conventionOf(comments: readonly Token[]): Convention | undefined {
 
 const isToolsDown = ({ text }: Token): boolean => allConventions.some(({ down }) => down?.test(text.toLowerCase()));
 
-function markersOf(text: string, comments: readonly Token[]): ReadonlyMap<Token, Marker> {
+function markersOf(text: string, comments: readonly Token[]): Markers {
   const markers = new Map<Token, Marker>();
   for (const comment of comments) {
     if (allConventions.some(({ up }) => up?.test(comment.text))) markers.set(comment, "up");
@@ -90,6 +92,7 @@ function markersOf(text: string, comments: readonly Token[]): ReadonlyMap<Token,
 
 const lineAt = (text: string, offset: number): number => text.slice(0, offset).split("\n").length;
 const lineOf = (text: string, { start }: Token): string => `line ${lineAt(text, start)}`;
+const quote = (text: string, comment: Token): string => `${lineOf(text, comment)} has "${comment.text}"`;
 
 /** Names the lines from the first SQL after `offset` to the end of the text. Returns null if there are only comments. */
 export function linesWithSql(text: string, offset: number): string | null {
@@ -103,11 +106,11 @@ export function linesWithSql(text: string, offset: number): string | null {
 const markerCure = 'mark the sections with "-- migrate:up" and "-- migrate:down", or reword the comment';
 
 /** Reports the comments whose meaning is a guess. A tool's marker is none, nor is a bare `-- Down` that undoes a bare `-- Up`. */
-function markerWarnings(text: string, markers: ReadonlyMap<Token, Marker>, upSql: string): readonly string[] {
+function markerWarnings(text: string, markers: Markers, upSql: string): readonly string[] {
   const ups = [...markers.keys()].filter((token) => markers.get(token) === "up");
   const areBare = ups.length > 0 && [...markers.keys()].every((token) => plainWords.bare.test(token.text));
   return [...markers].flatMap(([token, marker]) => {
-    const found = `${lineOf(text, token)} has "${token.text}"`;
+    const found = quote(text, token);
     if (marker === "lookalike")
       return `${found}, but the SQL after it doesn't seem to undo the step, and runs: ${markerCure}`;
     if (marker !== "down" || isToolsDown(token)) return [];
@@ -118,25 +121,21 @@ function markerWarnings(text: string, markers: ReadonlyMap<Token, Marker>, upSql
   });
 }
 
-function markerRefusal(
-  text: string,
-  markers: ReadonlyMap<Token, Marker>,
-  convention: Convention | undefined,
-): string | null {
-  const lacksUp = convention?.up !== undefined && ![...markers.values()].includes("up");
-  for (const [token, marker] of markers) {
-    const found = `${lineOf(text, token)} has "${token.text}"`;
-    if (lacksUp) return `${found}, but the marker of the up section is missing: add it`;
-    if (marker === "doubtful") return `${found}, so the SQL after it may undo the step: ${markerCure}`;
-  }
-  return null;
+function markerRefusal(text: string, markers: Markers, convention: Convention | undefined, sql: string): string | null {
+  const marked = [...markers.keys()];
+  if (marked[0] && convention?.up !== undefined && ![...markers.values()].includes("up"))
+    return `${quote(text, marked[0])}, but the marker of the up section is missing: add it`;
+  const refusal = `so the SQL after it may undo the step: ${markerCure}`;
+  const doubtful = marked.find((token) => markers.get(token) === "doubtful");
+  if (doubtful) return `${quote(text, doubtful)}, ${refusal}`;
+  const comment = marked.some(isToolsDown) ? undefined : commentAboveUndo(sql, commentsIn(sql));
+  return comment ? `${quote(sql, comment)}, ${refusal}` : null;
 }
 
 /** Finds what only the file's own tool can do. */
 function directiveRefusal(sql: string, { tool, unsupported, variables }: Convention): string | null {
   const directive = commentsIn(sql).find(({ text }) => unsupported?.test(text.toLowerCase()));
-  if (directive)
-    return `${lineOf(sql, directive)} has "${directive.text}", which is not supported: correct or remove it`;
+  if (directive) return `${quote(sql, directive)}, which is not supported: correct or remove it`;
   if (variables === undefined) return null;
   let substitutes = variables.on === undefined;
   for (const token of tokensIn(sql)) {

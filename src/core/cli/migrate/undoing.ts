@@ -1,5 +1,5 @@
 /** Tells whether some SQL may undo other SQL, from what their statements add and remove. */
-import { changesOf, isWrite, nameOf, statementRanges, tokensOf, wordOf } from "../../sql/words/mod.ts";
+import { changesOf, firstWord, isWrite, nameOf, statementRanges, tokensOf, wordOf } from "../../sql/words/mod.ts";
 
 interface Effect {
   readonly type: "add" | "remove" | "overwrite";
@@ -9,13 +9,49 @@ interface Effect {
   readonly part?: string;
 }
 
+interface Statement {
+  readonly verb: string;
+  readonly effects: readonly Effect[];
+  /** All of its tokens, without quotes. */
+  readonly names: readonly string[];
+  /** The keys of what it renames, or reads in order to write to another table. */
+  readonly sources: readonly string[];
+  /** The values by which its WHERE picks rows. */
+  readonly picks: readonly string[];
+}
+
 const modifier = /^(?:if|not|exists|unique|virtual|column)$/;
 
+/** Errs on the side of yes. It decides where files are cut, so its answers must not change. */
 export function mayUndo(later: string, earlier: string): boolean {
   const earlierEffects = effectsOf(earlier);
   return effectsOf(later).some((effect) =>
     earlierEffects.some((other) => areOpposed(effect, other) || discards(effect, other)),
   );
+}
+
+/**
+ * Returns whether `later` takes back a change of `earlier`. Removing a scratch table doesn't, because its rows live on. A forward step may
+ * also delete other rows, or create anew what it has dropped, so these only count under a heading.
+ */
+export function undoes(later: readonly Statement[], earlier: readonly Statement[], isUnderHeading: boolean): boolean {
+  const known = new Set(earlier.flatMap(({ names }) => names));
+  const isSuspect = ({ verb, picks }: Statement): boolean =>
+    (isUnderHeading && verb !== "update") || (!/create|insert/.test(verb) && picks.every((value) => known.has(value)));
+  const sources = new Set((isUnderHeading ? later : [...earlier, ...later]).flatMap((one) => one.sources));
+  const lastTypes = new Map(later.flatMap(({ effects }) => effects).map((effect) => [keyOf(effect), effect.type]));
+  const isScratch = (key: string): boolean => sources.has(key) && lastTypes.get(key) === "remove";
+  const suspects = distinctEffects(later.filter(isSuspect)).filter((effect) => !isScratch(keyOf(effect)));
+  const reverses = (a: Effect, b: Effect): boolean =>
+    (a.part === b.part && areOpposed(a, b)) || (isUnderHeading && discards(a, b) && !sources.has(a.object));
+
+  // A rebuild undoes the addition of a column by leaving it out, and its removal by naming it.
+  const columns = new Set(later.flatMap(({ names }) => names.map((name) => `column ${name}`)));
+  const isUndoneByRebuild = ({ type, object, part = "" }: Effect): boolean =>
+    lastTypes.get(object) === "add" && part.startsWith("column ") && type === (columns.has(part) ? "remove" : "add");
+
+  const done = distinctEffects(earlier.filter(({ verb }) => isUnderHeading || verb !== "drop"));
+  return done.some((effect) => isUndoneByRebuild(effect) || suspects.some((other) => reverses(other, effect)));
 }
 
 /** Returns whether the SQL adds something, and neither removes nor overwrites anything. */
@@ -36,11 +72,39 @@ function areOpposed(a: Effect, b: Effect): boolean {
   return overlap && (a.type !== b.type || a.type === "overwrite");
 }
 
+const keyOf = ({ object, part }: Effect): string => (part === undefined ? object : `${object} ${part}`);
+const effectsOf = (sql: string): readonly Effect[] => distinctEffects(statementsOf(sql));
+
 /** Returns each effect once, because a step may have thousands of similar statements. */
-function effectsOf(sql: string): readonly Effect[] {
-  const statements = statementRanges(sql).map((range) => sql.slice(...range));
-  const effects = statements.flatMap((statement) => schemaEffects(statement) ?? rowEffects(statement));
-  return [...new Map(effects.map((effect) => [JSON.stringify(effect), effect])).values()];
+function distinctEffects(statements: readonly Statement[]): readonly Effect[] {
+  const effects = statements.flatMap((statement) => statement.effects);
+  return [...new Map(effects.map((effect) => [`${effect.type} ${keyOf(effect)}`, effect])).values()];
+}
+
+export function statementsOf(sql: string): readonly Statement[] {
+  return statementRanges(sql).map((range) => {
+    const text = sql.slice(...range);
+    const verb = firstWord(text);
+    const effects = schemaEffects(text) ?? rowEffects(text);
+    const tokens = tokensOf(text);
+    const names = tokens.map(nameOf);
+    const where = tokens.findIndex((token) => wordOf(token) === "where");
+    const isPick = (at: number): boolean => /^[^<>!]* =$|^in \($/.test(`${names[at - 2]} ${names[at - 1]}`);
+    const picks = tokens.filter(({ type }, at) => where >= 0 && at > where && /string|number/.test(type) && isPick(at));
+    return {
+      verb,
+      effects,
+      names,
+      sources: verb === "create" ? [] : sourcesOf(effects, names),
+      picks: picks.map(nameOf),
+    };
+  });
+}
+
+function sourcesOf([first, second]: readonly Effect[], names: readonly string[]): readonly string[] {
+  if (first === undefined) return [];
+  if (first.type === "remove" && second?.type === "add") return [keyOf(first)];
+  return names.filter((name, at) => /^(?:from|join)$/.test(names[at - 1] ?? "") && name !== first.object);
 }
 
 function rowEffects(statement: string): readonly Effect[] {

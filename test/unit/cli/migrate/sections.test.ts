@@ -18,10 +18,11 @@ const markers = fc.constantFrom(
   ["", "---- create above / drop below ----"],
   ["", "-- //@UNDO"],
 );
+/** None of these undoes another. */
 const statement = fc.constantFrom(
   "DROP TABLE a;",
-  "-- down payment\nDELETE FROM a;",
-  "-- up to Ada's limit\nUPDATE a SET x = 1; -- down",
+  "-- down payment\nDELETE FROM c;",
+  "-- up to Ada's limit\nDELETE FROM d; -- down",
   "CREATE TABLE votes(\n-- up\nup,\n-- down\ndown);",
   "INSERT INTO a VALUES('\n-- +goose Down\n-- Down\n# --- !Ups\n-- migrate:up\n🦆');",
   '/*\n-- +goose Up\n-- Down\n*/ SELECT "\n-- //@UNDO\n";',
