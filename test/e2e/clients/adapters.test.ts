@@ -1,7 +1,7 @@
 /** Tests the package's adapters with the real ORMs, on an embedded database and on a remote one. */
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -16,12 +16,14 @@ import { noneInCi } from "../../support/variants.ts";
 import { application } from "./application.ts";
 
 const modules = join(import.meta.dirname, "../../../node_modules");
-const orms = [
+const documented = [
   { name: "drizzle", packages: ["drizzle-orm@0.45.4"] },
   { name: "kysely", packages: ["kysely@0.29.10"] },
-  // It takes minutes to install.
-  ...(isFullTier ? [{ name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] }] : []),
+  { name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] },
 ];
+/** Prisma takes minutes to install. */
+const orms = documented.filter(({ name }) => isFullTier || name !== "prisma");
+const drizzle1 = { name: "drizzle-1", packages: ["drizzle-orm@1.0.0-rc.6"] };
 
 // With these, Prisma asks no server for news or for its engine of migrations.
 const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
@@ -43,13 +45,28 @@ async function installed({ name, packages }: (typeof orms)[number], skip: TestCo
   return run;
 }
 
-test.for(orms)("the $name adapter works with the real ORM, and its types compile", async (orm, { skip }) => {
-  const run = await installed(orm, skip);
-  expect(await run(process.execPath, `${orm.name}.mjs`, String(await freePort()))).toBe("done\n");
-  const options = "--noEmit --allowJs --checkJs --noImplicitAny false --skipLibCheck --allowImportingTsExtensions";
-  const platform = ["--module", "nodenext", "--types", "node", "--typeRoots", join(modules, "@types")];
-  await run(join(modules, ".bin/tsc"), "--singleThreaded", ...options.split(" "), ...platform, `${orm.name}.mjs`);
+test.for(documented)("the manual installs the tested versions of $name", ({ packages }) => {
+  const manual = readFileSync(join(import.meta.dirname, "../../../docs/orms.md"), "utf8");
+  const minorVersions = packages.map((name) => name.replace(/\.\d+$/, ""));
+  expect(manual).toContain(`\`npm install ${minorVersions.join(" ")}\``);
 });
+
+test.for([...orms, drizzle1])(
+  "the $name adapter works with the real ORM, and its types compile",
+  async (orm, { skip }) => {
+    const run = await installed(orm, skip);
+    expect(await run(process.execPath, `${orm.name}.mjs`, String(await freePort()))).toBe("done\n");
+    const options = "--noEmit --allowJs --checkJs --noImplicitAny false --allowImportingTsExtensions";
+    const platform = ["--module", "nodenext", "--types", "node", "--typeRoots", join(modules, "@types")];
+    const tsc = join(modules, ".bin/tsc");
+    const report = await run(tsc, "--singleThreaded", ...options.split(" "), ...platform, `${orm.name}.mjs`).catch(
+      messageOf,
+    );
+    // The ORMs' own declarations have errors, but `--skipLibCheck` would skip ours too.
+    const errors = report.split("\n").filter((line) => /^\S/.test(line));
+    expect(errors.filter((line) => !/node_modules\/(?:drizzle-orm|kysely|@prisma|\.prisma)\//.test(line))).toEqual([]);
+  },
+);
 
 const pets = `CREATE TABLE Owner(id INTEGER PRIMARY KEY, name TEXT UNIQUE, age INTEGER);
   CREATE TABLE Pet(id INTEGER PRIMARY KEY, ownerId INTEGER REFERENCES Owner); CREATE INDEX by_owner ON Pet(ownerId);
