@@ -201,16 +201,27 @@ test.each([
   expect(await column(db, historySql)).toEqual(history);
 });
 
-test("a lowered version overrules the record only if the schema lacks the later steps", async () => {
-  const own = [table, "ALTER TABLE t ADD b"];
-  const db = await migrated(own);
-  await db.exec("PRAGMA user_version=1");
-  await expect(db.migrate(own)).rejects.toThrow("pass -repair 1");
-  await db.exec(`DROP TABLE t; ${table}`);
-  const warnings: string[] = [];
-  expect(await db.migrate(own, { onWarning: (text) => warnings.push(text) })).toEqual({ from: 1, to: 2 });
-  expect(warnings).toEqual([expect.stringContaining("run again: step 2")]);
-  expect(await column(db, "SELECT count(b) FROM t")).toEqual([0]);
+const prices = [
+  "CREATE TABLE price(cents); INSERT INTO price VALUES(20); CREATE VIEW IF NOT EXISTS v AS SELECT * FROM price",
+  "CREATE TABLE copy AS SELECT * FROM price; UPDATE price SET cents = cents * 100",
+];
+
+test.each([
+  ["SELECT 1", 1, "is refused"],
+  ["DROP TABLE copy", 1, "is refused"],
+  ["DROP TABLE copy", 0, "is refused"],
+  ["DROP TABLE copy", 2, "is up to date"],
+  ["DROP TABLE copy; DROP TABLE price; DROP VIEW v", 0, "starts over"],
+  ["DROP TABLE copy; DROP TABLE price", 0, "starts over"],
+  ["DROP TABLE copy; DROP TABLE price", 1, "starts over"],
+  ["DROP TABLE copy; DROP TABLE price; CREATE TRIGGER t INSTEAD OF DELETE ON v BEGIN SELECT 1; END", 0, "starts over"],
+])("after %s, a database with two recorded steps and version %i %s", async (sql, version, verdict) => {
+  const db = await migrated(prices);
+  await db.exec(`${sql}; PRAGMA user_version=${version}`);
+  const migration = db.migrate(prices);
+  if (verdict === "is refused") await expect(migration).rejects.toThrow(`is ${version}, but 2 steps are recorded`);
+  else expect(await migration).toEqual({ from: version, to: 2 });
+  expect(await column(db, "SELECT cents FROM price")).toEqual([2000]);
 });
 
 test("a load that fails leaves the history as it is", async () => {

@@ -1,16 +1,7 @@
 import { messageOf } from "../../base/mod.ts";
 import { anyCopy, failure, hasCode, type MigrateAllOptions, type Migrated, type MigrationStep } from "../calls/mod.ts";
 import type { Surrounding } from "./orphans.ts";
-import {
-  type KnownStep,
-  labelOf,
-  type Plan,
-  type PlanOptions,
-  planByVersion,
-  planMigration,
-  rowOf,
-  uncountedSteps,
-} from "./plan.ts";
+import { type KnownStep, labelOf, type Plan, type PlanOptions, planMigration, rowOf } from "./plan.ts";
 import {
   countingStatements,
   guardStatements,
@@ -24,7 +15,6 @@ import {
 import { type ParsedStep, parseStep, withSemicolons } from "./steps.ts";
 import type { MigrationTarget } from "./target.ts";
 import { otherToolRefusal } from "./tools.ts";
-import { readTraces } from "./traces.ts";
 import { runStep } from "./transaction.ts";
 
 /** The library's options, and those that only `quolite migrate` uses. */
@@ -113,9 +103,6 @@ export class Migration {
   async #plan(target: MigrationTarget, state: MigrationState): Promise<Plan> {
     const { baseline, repair } = this.options;
     const plan = planMigration(state, this.steps, this.options);
-    const uncounted = plan.type === "conflict" ? uncountedSteps(state, this.steps).map(({ sql }) => sql) : [];
-    if (uncounted.length > 0 && (await readTraces(target, uncounted)) === "missing")
-      return planByVersion(state, this.steps, this.options);
     const isForeign = state.hasTables && state.record.length === 0;
     const mayRepeatSteps = isForeign && repair === undefined && state.version < this.steps.length;
     const warn = (text: string): void => this.#warn(target, [text]);

@@ -41,10 +41,14 @@ export const labelOf = ({ name, number }: KnownStep): string => name ?? `step ${
 const hasSameSql = (row: RecordedStep, { hash }: KnownStep): boolean => row.hash === hash || row.editedHash === hash;
 const withRows = (steps: readonly KnownStep[]): Applied => new Map(steps.map((step) => [step, rowOf(step)]));
 
+/** Recorded steps run again only in a database that has no table left, and whose version no longer counts them all. */
+export const startsOver = ({ version, hasTables, record }: MigrationState): boolean =>
+  !hasTables && (version === 0 || (version > 0 && version < record.length));
+
 export function planMigration(state: MigrationState, steps: readonly KnownStep[], options: PlanOptions): Plan {
-  const { version, hasTables, record } = state;
+  const { version, record } = state;
   const { baseline = 0, repair } = options;
-  if (version === 0 && !hasTables) {
+  if (startsOver(state)) {
     const warnings = baseline || repair ? [noEffect(repair ? "repair" : "baseline", "is empty")] : [];
     return planRest(new Map(), warnings, steps, options);
   }
@@ -152,24 +156,6 @@ function lowVersionAdvice({ version, record }: MigrationState, pairs: Pairs): st
     : `run DELETE FROM quolite_migrations WHERE position > ${version}`;
   const next = record[version]?.name ?? `step ${version + 1}`;
   return `${found}: if the data lacks ${next}, as after loading an older dump, ${shorten} to continue from there. Only ${raise}`;
-}
-
-/** Returns the recorded steps that the version doesn't count. Returns none unless all of them are among the given steps. */
-export function uncountedSteps({ version, record }: MigrationState, steps: readonly KnownStep[]): readonly KnownStep[] {
-  // A dump by sqlite3 leaves the version 0, which therefore says nothing against the record.
-  if (version <= 0) return [];
-  const pairs = pairSteps(record, steps);
-  const uncounted = record.slice(version).map((row) => pairs.get(row));
-  return uncounted.every((step) => step !== undefined) ? uncounted : [];
-}
-
-/** Plans for a database whose record has outlived the effects of its `uncountedSteps`. */
-export function planByVersion(state: MigrationState, steps: readonly KnownStep[], options: PlanOptions): Plan {
-  const { version, record } = state;
-  const plan = planMigration({ ...state, record: record.slice(0, version) }, steps, options);
-  const labels = uncountedSteps(state, steps).map(labelOf).join(", ");
-  const warning = `user_version is ${version}, and the schema lacks these recorded steps, so they run again: ${labels}`;
-  return { ...plan, warnings: [warning, ...plan.warnings] };
 }
 
 /** Only the user knows what a file contains, so each number comes with the step that it stands for. */

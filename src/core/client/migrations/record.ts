@@ -43,7 +43,7 @@ export function hashOfTokens(sql: string): string {
 // The prefix `temp.` keeps a table of the same name from hiding a PRAGMA function.
 const stateQuery = (record: string): string =>
   `SELECT user_version AS version, (${record}) AS record,
-  EXISTS(SELECT 1 FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB 'quolite_*') AS hasTables
+  EXISTS(SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quolite_*') AS hasTables
   FROM temp.pragma_user_version`;
 const recordQuery =
   "SELECT json_group_array(json_object('name', name, 'hash', hash, 'editedHash', edited_hash) ORDER BY position) FROM quolite_migrations";

@@ -1,6 +1,6 @@
 import { type DatabaseError, type Databases, failure, hasCode, type MigratedAll } from "../calls/mod.ts";
 import type { Migration } from "./migration.ts";
-import { planMigration } from "./plan.ts";
+import { planMigration, startsOver } from "./plan.ts";
 import { readState } from "./record.ts";
 import type { MigrationTarget } from "./target.ts";
 
@@ -101,10 +101,10 @@ export class TenantMigration {
     const examples = new Map<number, string>();
     await forEachConcurrently(names, async (name) => {
       const state = await readState(this.#targetOf(name));
-      const { version, hasTables, record } = state;
+      const { version, record } = state;
       const hashes = new Set(record.map(({ hash }) => hash));
       const isRecorded = steps.slice(0, repair).every(({ hash }) => hashes.has(hash));
-      if (isRecorded || (version === 0 && !hasTables)) return;
+      if (isRecorded || startsOver(state)) return;
       const usual = planMigration(state, steps, { ...options, repair: undefined });
       if (version > 0 && usual.type === "run" && usual.pending.some(({ number }) => number <= repair))
         throw failure(
