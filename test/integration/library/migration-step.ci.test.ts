@@ -104,7 +104,7 @@ describe("the foreign key check", () => {
     [mismatch, "DELETE FROM child; DELETE FROM parent"],
     ["CREATE TABLE g(c REFERENCES child); INSERT INTO g VALUES(1)", "PRAGMA foreign_keys=ON; DELETE FROM parent"],
     ["", "PRAGMA foreign_keys=OFF; DELETE FROM parent; PRAGMA foreign_keys=ON"],
-    ["", "PRAGMA foreign_keys=ON; DELETE FROM parent; DROP TABLE other"],
+    ["", "PRAGMA foreign_keys=ON; DROP TABLE parent"],
   ] as const)("finds a new violation beside an old one: %s %s", async ([setup, step]) => {
     const db = await databaseWith(withOrphan + setup);
     await expect(db.migrate([step])).rejects.toThrow(/refers to a missing row|foreign key mismatch/);
@@ -163,10 +163,10 @@ describe("the foreign key check", () => {
     };
     const pick = (...choices: string[]): string => choices[below(choices.length)] ?? "";
     const value = (): string => pick("1", "2", "3", "4", "'2'", "'a'", "'A'", "NULL");
-    const write = (table = `t${below(3)}`, id = 1 + below(4)): string =>
+    const write = (conflict: string, table = `t${below(3)}`, id = 1 + below(4)): string =>
       pick(
-        `INSERT OR ${pick("IGNORE", "REPLACE")} INTO ${table} VALUES(${id}, ${value()}, ${value()})`,
-        `UPDATE OR ${pick("IGNORE", "REPLACE")} ${table} SET ${pick("code", "ref")} = ${value()} WHERE id = ${id}`,
+        `INSERT OR ${conflict} INTO ${table} VALUES(${id}, ${value()}, ${value()})`,
+        `UPDATE OR ${conflict} ${table} SET ${pick("code", "ref")} = ${value()} WHERE id = ${id}`,
         `UPDATE OR IGNORE ${table} SET ${pick("id", "rowid")} = ${1 + below(4)} WHERE id = ${id}`,
         `DELETE FROM ${table} WHERE id = ${id}`,
       );
@@ -176,7 +176,7 @@ describe("the foreign key check", () => {
       (name) => `CREATE TABLE ${name}(id INTEGER PRIMARY KEY, code ${type()} UNIQUE,
         ref ${type()} REFERENCES t${below(3)}${pick("", "(code)")} ${pick("", "ON DELETE CASCADE", "ON UPDATE SET NULL")});
         INSERT INTO ${name} VALUES(1, 1, ${value()}), (2, 2, ${value()}), (3, 'a', ${value()});
-        CREATE TRIGGER on_${name} AFTER ${pick("INSERT", "UPDATE", "DELETE")} ON ${name} BEGIN ${write()}; END;`,
+        CREATE TRIGGER on_${name} AFTER ${pick("INSERT", "UPDATE", "DELETE")} ON ${name} BEGIN ${write("IGNORE")}; END;`,
     );
     const orphans = tables
       .map(
@@ -192,21 +192,23 @@ describe("the foreign key check", () => {
     const applied: string[] = [];
     const rounds = 25;
     for (let round = 0; round < rounds; round++) {
-      const statements = [`PRAGMA foreign_keys=${pick("ON", "OFF")}`, write(), write()];
+      const setting = pick("ON", "OFF");
+      // With foreign keys on, REPLACE deliberately differs from SQLite.
+      const conflict = setting === "ON" ? "IGNORE" : pick("IGNORE", "REPLACE");
+      const statements = [`PRAGMA foreign_keys=${setting}`, write(conflict), write(conflict)];
       const old = await values(db, orphans);
       const tryOut = async (body: string[]): Promise<unknown[][]> => {
         const trial = ["PRAGMA defer_foreign_keys=ON", "SAVEPOINT s", ...body, orphans, rows, "ROLLBACK TO s"];
         return (await db.batch(trial)).slice(-3).map((result) => result.rows.flatMap(Object.values));
       };
       const addedIn = (found: unknown[] = []): unknown[] => found.filter((orphan) => !old.includes(orphan));
-      const withoutActions = await tryOut(statements.with(0, "PRAGMA foreign_keys=OFF"));
-      const [found, expected] = addedIn(withoutActions[0]).length === 0 ? withoutActions : await tryOut(statements);
+      const [found, expected] = await tryOut(statements);
       const step = `${statements.join(";")}; SELECT ${round}`;
       const added = addedIn(found);
       // SQLite's check can't tell whether such an orphan is new, or an old one with another id.
       const isUnclear = (all: unknown[] = []): boolean =>
         addedIn(all).length > 0 && addedIn(all).every((one) => countLike(one, all) <= countLike(one, old));
-      if (isUnclear(withoutActions[0]) || isUnclear(found)) continue;
+      if (isUnclear(found)) continue;
       const migration = db.migrate([...applied, step], { onWarning: () => {} });
       if (added.length > 0) await expect(migration, step).rejects.toThrow("a missing row");
       else {
@@ -240,28 +242,6 @@ test.for([
   expect(await values(db, "SELECT p FROM child")).toEqual(parents);
 });
 
-describe.for([family, withOrphan])("actions run only if the step needs them (%#)", (setup) => {
-  test.for([
-    ["INSERT OR REPLACE INTO parent VALUES(1, 'a', 'new'); UPDATE child SET note = 1 WHERE p = 1", [1, 2], 2],
-    ["REPLACE INTO parent(id) VALUES(3);\nDELETE FROM parent; INSERT INTO parent(id) VALUES(1), (2)", [1, 2], 3],
-    ["REPLACE INTO parent(id) VALUES(3), (3)", [1, 2], null],
-    ["DELETE FROM child WHERE p = 1; DELETE FROM parent WHERE id = 1", [2], null],
-    ["DELETE FROM parent WHERE id = 1", [2], null],
-    ["DELETE FROM parent; INSERT INTO parent(id) VALUES(1), (2); INSERT INTO child VALUES(1, 2, 0)", [2], null],
-    ["DELETE FROM parent WHERE id = 1; SELECT json(p || '{') FROM child WHERE p = 1", [2], null],
-  ] as const)("%j", async ([step, parents, line]) => {
-    const db = await databaseWith(setup);
-    const warnings: string[] = [];
-    const sql = `PRAGMA foreign_keys=ON; INSERT INTO other VALUES(1);\n${step}`;
-    await db.migrate([{ name: "a.sql", sql }], { onWarning: (text) => warnings.push(text) });
-    expect(await values(db, "SELECT p FROM child WHERE p < 9")).toEqual(parents);
-    expect(await values(db, "SELECT x FROM other")).toEqual([1]);
-    expect(warnings).toEqual(
-      line ? [expect.stringMatching(`^a.sql: .* would have changed rows at line ${line},`)] : [],
-    );
-  });
-});
-
 test("a step that times out without actions doesn't run again with them", async () => {
   const db = await databaseWith(family);
   await client.databases.setLimits(`d${count - 1}`, { timeoutMs: 200 });
@@ -273,7 +253,7 @@ test("a step that times out without actions doesn't run again with them", async 
 test.for([
   ["PRAGMA defer_foreign_keys=ON; DELETE FROM parent", /begin it with PRAGMA foreign_keys=ON$/],
   ["DELETE FROM parent;\nINSERT INTO child(id) VALUES(1)", /^UNIQUE.*foreign_keys=ON$/],
-  ["DELETE FROM parent; DROP TABLE other", /foreign_keys=ON, and drop or rename tables in another step$/],
+  ["DELETE FROM parent; DROP TABLE other", /begin it with PRAGMA foreign_keys=ON$/],
   ["INSERT INTO child(p) VALUES(8)", /missing row of parent$/],
   ["PRAGMA foreign_keys=ON; DELETE FROM parent; INSERT INTO child(p) VALUES(8)", /missing row of parent$/],
 ] as const)("an error advises the PRAGMA if actions might help: %j", async ([step, message]) => {

@@ -61,8 +61,10 @@ export class StepScope {
   readonly removed = new Set<string>();
   /** The tables in which an update may change a primary key. */
   readonly renumbered = new Set<string>();
-  /** The statements that ask for foreign keys and can set off an action. */
-  readonly cascading = new Set<StepStatement>();
+  /** The statements that ask for foreign keys and can set off an action that writes, each with the nearest cause of one. */
+  readonly cascading = new Map<StepStatement, "replace" | "delete or update">();
+  /** The statements that ask for foreign keys, and whose DELETE or UPDATE can meet a RESTRICT. */
+  readonly restricted = new Set<StepStatement>();
   /** The tables with a new key that has no values, so that only its definition can be wrong. */
   readonly withEmptyKey = new Set<string>();
   readonly #columns = new Aliases();
@@ -142,50 +144,54 @@ export class StepScope {
   }
 
   #followWrites(statement: StepStatement): void {
-    // With foreign keys on, rebuilding a table would delete the rows that refer to it.
-    const mayCascade = statement.wantsForeignKeys && this.removed.size === 0;
     const pending = statement.changes.filter(isWrite);
     const seen = new Set<string>();
-    for (let write = pending.pop(); write !== undefined; write = pending.pop()) {
+    // The list grows meanwhile, so the nearest consequences come first.
+    for (const write of pending) {
       const id = JSON.stringify(write);
       if (seen.has(id)) continue;
       seen.add(id);
       this.#touch(sidesOf[write.type], this.tables.of(write.table), write.column);
       if (write.type === "update" && this.#mayChangePrimaryKey(write)) this.renumbered.add(write.table);
-      const actions = mayCascade ? this.#actionsOf(write) : [];
-      if (actions.length > 0) this.cascading.add(statement);
-      pending.push(...actions, ...this.#consequencesOf(write));
+      if (statement.wantsForeignKeys) pending.push(...this.#followActions(statement, write));
+      pending.push(...this.#consequencesOf(write));
     }
   }
 
-  /** Returns the writes of triggers, and the deletion by a REPLACE. */
+  /** Returns the deletion by a REPLACE, and then the writes of triggers. */
   #consequencesOf({ type, table, replaces }: Write): Write[] {
     const names = this.tables.of(table);
     const own = this.#definitions.filter((one) => "table" in one && names.includes(one.table));
-    // A statement's conflict clause overrides those in its triggers.
+    // A statement's conflict clause overrides those in its triggers. A DELETE has none.
     const writes = own
       .flatMap((one) => (one.type === "trigger" && one.event === type ? one.writes : []))
-      .map((write) => ({ ...write, replaces: replaces || write.replaces }));
+      .map((write) => ({ ...write, replaces: write.type !== "delete" && (replaces || write.replaces) }));
     if (type !== "delete" && (replaces || own.some((one) => one.type === "replacing")))
-      writes.push({ type: "delete", table, column: null, replaces: true });
+      writes.unshift({ type: "delete", table, column: null, replaces: true });
     return writes;
   }
 
   #mayChangePrimaryKey({ table, column }: Write): boolean {
     const primaryKey = this.#primaryKeys.get(table) ?? [];
-    if (column === null || primaryKey.length === 0) return true;
+    if (column === null || primaryKey.length === 0 || this.removed.has(table)) return true;
     return this.#columns.of(column).some((name) => primaryKey.includes(name) || rowIdNames.includes(name));
   }
 
-  #actionsOf(write: Write): Write[] {
+  /** Notes the actions that a write can set off, and returns their writes. */
+  #followActions(statement: StepStatement, write: Write): Write[] {
     const { type, table } = write;
+    const cause = type === "delete" && write.replaces ? "replace" : "delete or update";
     const primaryKey = this.#primaryKeys.get(table) ?? [];
     return this.#definitions.flatMap((one) => {
-      if (one.type !== "action" || one.parent !== table || one.event !== type) return [];
+      if (one.type !== "action" || !this.tables.of(table).includes(one.parent) || one.event !== type) return [];
       // A column outside the primary key may be generated from any other.
-      const changesKey =
-        this.#mayChangePrimaryKey(write) || one.parentColumns.some((name) => !primaryKey.includes(name));
-      return changesKey ? { type: one.effect, table: one.table, column: null, replaces: false } : [];
+      if (!this.#mayChangePrimaryKey(write) && one.parentColumns.every((name) => primaryKey.includes(name))) return [];
+      if (one.effect === "restrict") {
+        if (cause !== "replace" && !statement.defersForeignKeys) this.restricted.add(statement);
+        return [];
+      }
+      if (!this.cascading.has(statement)) this.cascading.set(statement, cause);
+      return { type: one.effect, table: one.table, column: null, replaces: false };
     });
   }
 }

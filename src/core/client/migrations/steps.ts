@@ -17,6 +17,8 @@ export interface StepStatement {
   readonly line: number;
   /** Whether the step's last `PRAGMA foreign_keys` before this statement says ON. */
   readonly wantsForeignKeys: boolean;
+  /** The same for `PRAGMA defer_foreign_keys`, which suspends RESTRICT. */
+  readonly defersForeignKeys: boolean;
   readonly changes: readonly Change[];
 }
 
@@ -73,7 +75,7 @@ function requirePairs(boundaries: readonly Boundary[]): void {
 export function parseStep(text: string): ParsedStep {
   const statements: StepStatement[] = [];
   const boundaries: Boundary[] = [];
-  let wantsForeignKeys = false;
+  const settings = { wantsForeignKeys: false, defersForeignKeys: false };
   for (const { sql, line } of eachStatement(withSemicolons(text))) {
     const words = readStatement(encoder.encode(sql));
     if (isVacuum(sql)) throw refusal(line, "VACUUM can't run in a step's transaction: run it after the migration");
@@ -81,8 +83,9 @@ export function parseStep(text: string): ParsedStep {
       throw refusal(line, "ROLLBACK would undo the whole step: remove it, or use SAVEPOINT and ROLLBACK TO");
     if (words.type === "begin" || words.type === "commit") boundaries.push({ type: words.type, line });
     else if (words.type !== "pragma" || !foreignKeyPragmas.includes(words.name))
-      statements.push({ sql, line, wantsForeignKeys, changes: changesOf(sql) });
-    else if (words.name === "foreign_keys" && words.argument !== null) wantsForeignKeys = isOn(words.argument);
+      statements.push({ sql, line, ...settings, changes: changesOf(sql) });
+    else if (words.name !== "foreign_key_check" && words.argument !== null)
+      settings[words.name === "foreign_keys" ? "wantsForeignKeys" : "defersForeignKeys"] = isOn(words.argument);
   }
   requirePairs(boundaries);
   return { statements };

@@ -1,9 +1,9 @@
 /**
  * Runs one step of a migration. Its transaction is a single request, so that no lock is held across a round trip.
  *
- * Many steps begin with `PRAGMA foreign_keys=ON` out of habit, and a REPLACE of a parent row would then delete its children. So a step
- * runs without foreign key actions first, and with them only if it asks for them and fails otherwise. A rehearsal with actions, which
- * is always rolled back, counts the changed rows, so that we can warn if leaving them out has made a difference.
+ * Foreign keys are off, so that dropping a table for a rebuild deletes no children. After the step's `PRAGMA foreign_keys=ON`, they are on
+ * for each statement whose DELETE or UPDATE can set off an action. Many steps have that PRAGMA out of habit, and a REPLACE of a parent row
+ * would then delete its children. So a REPLACE gets its actions only if the step fails without them.
  */
 import {
   type BatchResponse,
@@ -32,7 +32,8 @@ interface Statement {
   readonly line?: number;
 }
 
-type Result = HranaResult | null | undefined;
+/** `rows_written` includes the rows that actions have changed. */
+type Result = (HranaResult & { readonly rows_written?: number }) | null | undefined;
 
 /** `results` begins with that of the body's first statement. A `violation` is a failure of the foreign key check. */
 type Outcome = { readonly results: readonly Result[] } & (
@@ -48,8 +49,6 @@ interface StepRun {
 
 /** Unlike a timeout or a full disk, these errors of a statement can come from rows that an action would have changed. */
 const dataErrorCodes = ["SQLITE_CONSTRAINT", "SQLITE_MISMATCH", "SQLITE_UNKNOWN"];
-/** Its result includes the rows that actions have changed. */
-const changeCounter: Statement = { sql: "SELECT total_changes() AS total" };
 const schemaChanged = "another client has changed the schema";
 const plain = (...texts: readonly string[]): Statement[] => texts.map((sql) => ({ sql }));
 
@@ -59,16 +58,16 @@ const schemaGuard = (schema: readonly SchemaObject[]): string =>
 /**
  * Foreign keys are on only for the sake of their actions. Deferring them, and then ending that, makes SQLite forget the
  * violations that it has counted, because a later statement may resolve them. The check after the step decides.
+ * But deferring suspends RESTRICT, so a statement that can meet one is checked at once.
  */
-const withActions = (statement: Statement): Statement[] => [
-  ...plain("PRAGMA foreign_keys=ON", "PRAGMA defer_foreign_keys=ON"),
-  statement,
-  ...plain("PRAGMA defer_foreign_keys=OFF", "PRAGMA foreign_keys=OFF"),
-];
-
-const wantingForeignKeys = (statements: readonly StepStatement[], wantsForeignKeys: boolean): ParsedStep => ({
-  statements: statements.map((one) => ({ ...one, wantsForeignKeys })),
-});
+function withActions(statement: StepStatement, { cascading, restricted }: StepScope): Statement[] {
+  if (!cascading.has(statement) && !restricted.has(statement)) return [statement];
+  return [
+    ...plain("PRAGMA foreign_keys=ON", `PRAGMA defer_foreign_keys=${!restricted.has(statement)}`),
+    statement,
+    ...plain("PRAGMA defer_foreign_keys=OFF", "PRAGMA foreign_keys=OFF"),
+  ];
+}
 
 /** Throws only if the request has failed as a whole. */
 async function attempt({ target, outer }: StepRun, body: readonly Statement[], check: Surrounding): Promise<Outcome> {
@@ -101,63 +100,38 @@ async function runChecked(run: StepRun, body: readonly Statement[], scope: StepS
   return check === null ? outcome : attempt(run, body, check);
 }
 
-/** Returns how many rows had changed since the first counter, at each later one that was reached. */
-function changeCounts(body: readonly Statement[], { results }: Outcome): number[] {
-  const [start = 0, ...totals] = results
-    .flatMap((result, at) => (result && body[at] === changeCounter ? rowsOf(result) : []))
-    .map(({ total }) => Number(total));
-  return totals.map((total) => total - start);
-}
-
-/** Runs a step that asks for actions and can set one off. */
-async function runCascading(
-  run: StepRun,
-  { statements }: ParsedStep,
-  schema: readonly SchemaObject[],
-  scope: StepScope,
-): Promise<Outcome> {
-  const bodyWith = (expand: (cascading: Statement) => Statement[]): Statement[] =>
-    statements.flatMap((one) => (scope.cascading.has(one) ? expand(one) : one));
-  const rehearsal = [changeCounter, ...bodyWith((one) => [...withActions(one), changeCounter])];
-  rehearsal.splice(rehearsal.lastIndexOf(changeCounter) + 1);
-  // The rehearsal only serves the warning, so its failure must not stop the step.
-  const rehearsed = await attempt(run, rehearsal, { before: [], after: [raise("'only a rehearsal'")] }).catch(
-    () => null,
-  );
-  const body = [changeCounter, ...bodyWith((one) => [one, changeCounter])];
-  const outcome = await runChecked(run, body, new StepScope(wantingForeignKeys(statements, false), schema));
+/** Runs the statements with their actions, except for those of a REPLACE that the step doesn't need. */
+async function runWithActions(run: StepRun, { statements }: ParsedStep, scope: StepScope): Promise<Outcome> {
+  const replacing = statements.filter((one) => scope.cascading.get(one) === "replace");
+  const body = statements.flatMap((one) => (replacing.includes(one) ? one : withActions(one, scope)));
+  const last = replacing.at(-1);
+  if (last === undefined) return runChecked(run, body, scope);
+  const withAll = statements.flatMap((one) => withActions(one, scope));
+  // The rehearsal is always rolled back. It only serves the warning, so its failure must not stop the step.
+  const rehearsal = withAll.slice(0, withAll.indexOf(last) + 1);
+  const rehearsed = await attempt(run, rehearsal, { before: [], after: [raise("'a rehearsal'")] }).catch(() => null);
+  const outcome = await runChecked(run, body, scope);
   if (outcome.type !== "committed") {
     const { type, error } = outcome;
     const isDataError = error.stepLine !== undefined && dataErrorCodes.some((code) => hasCode(error, code));
-    return type === "violation" || isDataError ? runChecked(run, bodyWith(withActions), scope) : outcome;
+    return type === "violation" || isDataError ? runChecked(run, withAll, scope) : outcome;
   }
-  const countsWithActions = rehearsed === null ? [] : changeCounts(rehearsal, rehearsed);
-  const first = changeCounts(body, outcome).findIndex((count, at) => count !== countsWithActions[at]);
-  if (first >= 0)
+  const rehearsedRows = (one: Statement): number | undefined => rehearsed?.results[withAll.indexOf(one)]?.rows_written;
+  const first = replacing.find((one) => outcome.results[body.indexOf(one)]?.rows_written !== rehearsedRows(one));
+  if (first !== undefined)
     run.target.warn(
-      `foreign key actions such as ON DELETE CASCADE ${first < countsWithActions.length ? "would" : "might"} have changed rows ` +
-        `at line ${[...scope.cascading][first]?.line}, but did not run, because the step leaves no orphans without them: ` +
+      `foreign key actions such as ON DELETE CASCADE ${rehearsedRows(first) === undefined ? "might" : "would"} have changed rows ` +
+        `at line ${first.line}, but did not run, because the step leaves no orphans without them: ` +
         "if those rows should change, delete or update them in a new step",
     );
   return outcome;
 }
 
-/** Returns advice if a statement before the failure has had no actions. Steps for D1 rely on them without asking. */
-function actionsCure(
-  { statements }: ParsedStep,
-  schema: readonly SchemaObject[],
-  { cascading, removed }: StepScope,
-  failedLine = Number.POSITIVE_INFINITY,
-): string {
-  const others = statements.filter(
-    (one) =>
-      one.line < failedLine &&
-      !cascading.has(one) &&
-      !one.changes.some(({ type }) => type === "drop" || type === "rename"),
-  );
-  if (new StepScope(wantingForeignKeys(others, true), schema).cascading.size === 0) return "";
-  const split = removed.size === 0 ? "" : ", and drop or rename tables in another step";
-  return `; if the step relies on an action such as ON DELETE CASCADE, begin it with PRAGMA foreign_keys=ON${split}`;
+/** Returns whether a statement before the failure has had no actions. Steps for D1 rely on them without asking. */
+function lackedActions({ statements }: ParsedStep, schema: readonly SchemaObject[], failedLine = Infinity): boolean {
+  const others = statements.filter((one) => one.line < failedLine && !one.wantsForeignKeys);
+  const asking = others.map((one) => ({ ...one, wantsForeignKeys: true }));
+  return new StepScope({ statements: asking }, schema).cascading.size > 0;
 }
 
 /** Runs `before`, the step, its foreign key check and `after` in one transaction. A statement's error has its `stepLine`. */
@@ -168,13 +142,12 @@ export async function runStep(
 ): Promise<void> {
   const readsSchema = needsSchema(step);
   const schema = readsSchema ? await readRows<SchemaObject>(target, schemaQuery) : [];
-  const scope = new StepScope(step, schema);
   const run = { target, outer: { before: readsSchema ? [...before, schemaGuard(schema)] : before, after } };
-  const outcome = await (scope.cascading.size === 0
-    ? runChecked(run, step.statements, scope)
-    : runCascading(run, step, schema, scope));
+  const outcome = await runWithActions(run, step, new StepScope(step, schema));
   if (outcome.type === "committed") return;
   const { error } = outcome;
-  if (hasCode(error, "SQLITE_CONSTRAINT")) error.message += actionsCure(step, schema, scope, error.stepLine);
+  if (hasCode(error, "SQLITE_CONSTRAINT") && lackedActions(step, schema, error.stepLine))
+    error.message +=
+      "; if the step relies on an action such as ON DELETE CASCADE, begin it with PRAGMA foreign_keys=ON";
   throw error;
 }

@@ -13,7 +13,7 @@ export interface Write {
   readonly replaces: boolean;
 }
 
-/** A foreign key with an action that writes to its own table. */
+/** A foreign key with an action, which writes to its own table or refuses the change. */
 interface Action {
   readonly type: "action";
   readonly table: string;
@@ -21,7 +21,7 @@ interface Action {
   /** Empty for the parent's primary key. */
   readonly parentColumns: readonly string[];
   readonly event: string;
-  readonly effect: "update" | "delete";
+  readonly effect: "update" | "delete" | "restrict";
 }
 
 export type Change =
@@ -137,9 +137,10 @@ function readActions(reader: Reader, table: string): Action[] {
   const actions: Action[] = [];
   while (reader.seek("on", "references", ",", ")") === "on") {
     const event = reader.name();
-    const effect = event === "delete" && reader.peek() === "cascade" ? "delete" : "update";
-    if (reader.take("cascade") || reader.take("set"))
-      actions.push({ type: "action", table, parent, parentColumns, event, effect });
+    const action = { type: "action", table, parent, parentColumns, event } as const;
+    if (reader.take("restrict")) actions.push({ ...action, effect: "restrict" });
+    else if (reader.take("cascade")) actions.push({ ...action, effect: event === "delete" ? "delete" : "update" });
+    else if (reader.take("set")) actions.push({ ...action, effect: "update" });
   }
   return actions;
 }
