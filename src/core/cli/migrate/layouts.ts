@@ -25,6 +25,8 @@ export interface Layout {
   readonly presumedUndo?: readonly string[];
   /** What releases without a record took for the steps, if that can differ. */
   readonly countedNames?: readonly string[];
+  /** The time by which Drizzle knows each file. */
+  readonly createdMs?: ReadonlyMap<string, number>;
 }
 
 const { prisma, diesel, golangMigrate } = conventions;
@@ -57,8 +59,9 @@ function journalLayout(files: Reader, dir: string): Layout | null {
   const journal = readText(files, `${dir}/${journalName}`);
   if (journal === null) return null;
   try {
-    const names = JSON.parse(journal).entries.map(({ tag }: { readonly tag: string }) => `${tag}.sql`);
-    return { names, skipReason: `${journalName} doesn't list it` };
+    const entries: readonly { readonly tag: string; readonly when: number }[] = JSON.parse(journal).entries;
+    const createdMs = new Map(entries.map(({ tag, when }) => [`${tag}.sql`, when]));
+    return { names: entries.map(({ tag }) => `${tag}.sql`), createdMs, skipReason: `${journalName} doesn't list it` };
   } catch (error) {
     throw new Error(`expected Drizzle's list of entries in ${dir}/${journalName}: ${messageOf(error)}`);
   }

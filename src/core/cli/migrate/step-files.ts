@@ -12,6 +12,8 @@ export interface DirectoryStep {
   readonly sql: string;
   /** Whether new files may sort before this one after it has run. */
   readonly isUnordered?: boolean;
+  /** The time in Drizzle's journal. */
+  readonly createdMs?: number | undefined;
   /** Why the file can't run. That only matters while the step is pending. */
   readonly refusal?: string;
 }
@@ -48,7 +50,8 @@ export function readDirectory(files: Reader, dir: string): Directory {
     const placeholder = usesFlyway ? /\$\{[\w:.-]+\}/.exec(sql) : null;
     if (placeholder) warnings.push(`${name}: Flyway's placeholder ${placeholder[0]} is not substituted`);
     const isUnordered = usesFlyway && conventions.flyway.repeatedFile.test(name);
-    steps.push({ name, sql, ...(isUnordered && { isUnordered }), ...(refusal && { refusal }) });
+    const createdMs = layout.createdMs?.get(name);
+    steps.push({ name, sql, createdMs, ...(isUnordered && { isUnordered }), ...(refusal && { refusal }) });
   }
   const wasRefused = read.some(({ convention, hasDown }) => hasDown && formerlyRefused.has(convention));
   const countedNames = (wasRefused ? undefined : layout.countedNames) ?? steps.map(({ name }) => name);

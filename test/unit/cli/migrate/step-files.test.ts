@@ -129,6 +129,11 @@ test("a directory whose steps are unclear is refused", () => {
   expect(() => read("meta/_journal.json")).toThrow("expected Drizzle's list of entries");
 });
 
+test("a step has its time from Drizzle's journal", () => {
+  const texts = { "meta/_journal.json": '{"entries":[{"tag":"0000_a","when":1790000001234}]}' };
+  expect(read("meta/_journal.json 0000_a.sql", texts).steps).toMatchObject([{ createdMs: 1790000001234 }]);
+});
+
 test("markers are found whatever the encoding and the line ends", () => {
   for (const lineEnd of ["\n", "\r\n", "\r"]) {
     const text = ["\ufeff-- Down", "SELECT 1;", "-- Up", "SELECT 2;"].join(lineEnd);
