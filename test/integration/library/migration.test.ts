@@ -165,7 +165,7 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     const db = await opened("old", "empty", "negative");
     await db.database("old").exec(`${steps[0]}; CREATE TABLE __drizzle_migrations AS SELECT 1 AS created_at`);
     await db.database("negative").exec("PRAGMA user_version = -1");
-    await expect(db.database("old").migrate(steps)).rejects.toThrow("set baseline");
+    await expect(db.database("old").migrate(steps)).rejects.toThrow("__drizzle_migrations records");
     const { failed } = await db.databases.migrate(steps, { baseline: 1 });
     expect([[...failed.keys()], await versions(db)]).toEqual([["negative"], { empty: 2, negative: -1, old: 2 }]);
     for (const name of ["old", "empty"])
@@ -186,7 +186,7 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     for (const [name, sql] of Object.entries(journals)) await db.database(name).exec(`${steps[0]}; ${sql}`);
     const { failed } = await db.databases.migrate(steps, { baseline: 1 });
     expect(await versions(db)).toEqual({ ahead: 0, behind: 0, prisma: 2, twice: 2 });
-    expect(failed.get("ahead")?.message).toContain("the baseline is 1, but __drizzle_migrations records 2");
+    expect(failed.get("ahead")?.message).toContain("__drizzle_migrations records none of these steps");
     expect(await db.database("ahead").migrate(steps, { baseline: 2 })).toEqual({ from: 0, to: 2 });
   });
 

@@ -1,5 +1,5 @@
 /** Reads the tables in which other migration tools record their work. */
-import { quotedName, quotedText } from "../../sql/words/mod.ts";
+import { foldCase, quotedName, quotedText } from "../../sql/words/mod.ts";
 import { hasCode } from "../calls/mod.ts";
 import { type MigrationTarget, readRows } from "./target.ts";
 
@@ -29,30 +29,30 @@ interface Tool {
   readonly coversEarlier?: string;
 }
 
-const tools: Readonly<Record<string, Tool>> = {
-  wrangler: { table: "d1_migrations", columns: ["name"], name: "name" },
-  goose: {
+const tools: readonly Tool[] = [
+  { table: "d1_migrations", columns: ["name"], name: "name" }, // wrangler
+  {
     table: "goose_db_version",
     columns: ["id", "version_id", "is_applied"],
     name: "version_id",
     // Older releases record a rollback as a further row.
     where: "version_id AND is_applied AND id IN (SELECT max(id) FROM goose_db_version GROUP BY version_id)",
   },
-  golangMigrate: {
-    table: "schema_migrations",
+  {
+    table: "schema_migrations", // golang-migrate
     columns: ["version", "dirty"],
     name: "version",
     hasFailed: "dirty IN (1, 'true')",
     coversEarlier: "1",
   },
-  dbmate: { table: "schema_migrations", columns: ["version"], name: "version" },
-  sqlx: {
+  { table: "schema_migrations", columns: ["version"], name: "version" }, // dbmate
+  {
     table: "_sqlx_migrations",
     columns: ["version", "description", "success"],
     name: "concat(version, '__', description)",
     hasFailed: "NOT success",
   },
-  flyway: {
+  {
     table: "flyway_schema_history",
     columns: ["installed_rank", "version", "type", "script", "success"],
     name: "iif(type GLOB '*BASELINE', version, script)",
@@ -61,7 +61,7 @@ const tools: Readonly<Record<string, Tool>> = {
     hasFailed: "NOT success",
     coversEarlier: "type GLOB '*BASELINE'",
   },
-  atlas: {
+  {
     table: "atlas_schema_revisions",
     columns: ["version", "description", "type", "applied", "total"],
     name: "concat(version, '__', description)",
@@ -70,27 +70,32 @@ const tools: Readonly<Record<string, Tool>> = {
     hasFailed: "applied < total AND NOT type & 4",
     coversEarlier: "type & 1",
   },
-  diesel: { table: "__diesel_schema_migrations", columns: ["version"], name: "version" },
-  yoyo: { table: "_yoyo_migration", columns: ["migration_id"], name: "migration_id" },
-  sqlMigrate: { table: "gorp_migrations", columns: ["id"], name: "id" },
-  postgrator: {
-    table: "schemaversion",
+  { table: "__diesel_schema_migrations", columns: ["version"], name: "version" },
+  { table: "_yoyo_migration", columns: ["migration_id"], name: "migration_id" },
+  { table: "gorp_migrations", columns: ["id"], name: "id" }, // sql-migrate
+  {
+    table: "schemaversion", // Postgrator
     columns: ["version", "name", "md5"],
     name: "concat(version, '__', name)",
     where: "version",
   },
-  npmSqlite: { table: "migrations", columns: ["id", "name", "up", "down"], name: "concat(id, '__', name)" },
-};
+  { table: "migrations", columns: ["id", "name", "up", "down"], name: "concat(id, '__', name)" }, // npm's sqlite
+];
 
 const entriesMax = 10_000;
 /** These limits keep the search through an application's tables cheap, and each query within a short `timeout_ms`. */
-const search = { rowsMax: 200, columnsMax: 20, tablesPerQuery: 20 };
+const searchedRowsMax = 200;
+const searchedColumnsMax = 20;
+const tablesPerQueryMax = 20;
 /** yoyo's log also names the steps that were rolled back. */
 const neverJournal = /^(?:sqlite_|quolite_|_yoyo_log$)/;
 /** In such a table, a timestamp or a plain word also identifies a step. Elsewhere, it may be the application's data. */
 const likelyJournal = /migrat|schema_?(?:version|history|change)/i;
 /** .NET's tools put dots between the directories, as in `App.Scripts.001_init.sql`. */
 const dottedPath = /^(?:[a-z_]+\.)+(?=[a-z_]*\d[^.]*\.sql$)/i;
+
+export const baseNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+export const stemOf = (name: string): string => baseNameOf(foldCase(name).replace(/(?:[./]up|\/migration)?\.sql$/, ""));
 
 export interface Table {
   readonly name: string;
@@ -113,11 +118,11 @@ export async function readJournals(
   const journals: Journal[] = [];
   const others: Table[] = [];
   for (const table of tables) {
-    const tool = Object.values(tools).find(
+    const tool = tools.find(
       (one) => one.table === table.name && one.columns.every((column) => table.columns.includes(column)),
     );
     if (tool !== undefined) journals.push(await readJournal(target, tool));
-    else if (table.columns.length <= search.columnsMax && !neverJournal.test(table.name)) others.push(table);
+    else if (table.columns.length <= searchedColumnsMax && !neverJournal.test(table.name)) others.push(table);
   }
   const naming = await tablesNaming(target, fileNames.length === 0 ? [] : others, fileNames);
   for (const table of others)
@@ -154,14 +159,14 @@ async function tablesNaming(
   target: MigrationTarget,
   tables: readonly Table[],
   fileNames: readonly string[],
-  tablesPerQuery = search.tablesPerQuery,
+  tablesPerQuery = tablesPerQueryMax,
 ): Promise<string[]> {
   const afterLastSlash = "substr(value, length(rtrim(value, replace(value, '/', ''))) + 1)";
   const found: string[] = [];
   for (let at = 0; at < tables.length; at += tablesPerQuery) {
     const some = tables.slice(at, at + tablesPerQuery);
     const samples = some.map(
-      (table) => `SELECT ${quotedText(table.name)} AS name, texts FROM (${textsQuery(table, search.rowsMax)})`,
+      (table) => `SELECT ${quotedText(table.name)} AS name, texts FROM (${textsQuery(table, searchedRowsMax)})`,
     );
     const query = `SELECT DISTINCT name FROM (${samples.join(" UNION ALL ")}) CROSS JOIN temp.json_each(texts)
       WHERE lower(${afterLastSlash}) IN (${fileNames.map(quotedText)})`;

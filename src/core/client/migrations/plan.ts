@@ -15,6 +15,8 @@ export interface KnownStep {
   readonly hash: string;
   /** Whether new steps may be placed before it. */
   readonly isUnordered?: boolean | undefined;
+  /** The time in Drizzle's journal. */
+  readonly createdMs?: number | undefined;
   /** Why it can't run. */
   readonly refusal?: string | undefined;
 }
@@ -159,7 +161,7 @@ function lowVersionAdvice({ version, record }: MigrationState, pairs: Pairs): st
 }
 
 /** Only the user knows what a file contains, so each number comes with the step that it stands for. */
-function repairAdvice(steps: readonly KnownStep[], counts: readonly number[]): string {
+export function repairAdvice(steps: readonly KnownStep[], counts: readonly number[]): string {
   const choices = [...new Set(counts.map((count) => Math.max(0, Math.min(count, steps.length))))].map((count) => {
     const last = steps[count - 1];
     return `-repair ${count} (repair) to record ${last ? `the steps up to ${labelOf(last)}` : "no step"} as applied`;

@@ -62,7 +62,7 @@ export class StepScope {
   /** The tables in which an update may change a primary key. */
   readonly renumbered = new Set<string>();
   /** The statements that ask for foreign keys and can set off an action that writes, each with the nearest cause of one. */
-  readonly cascading = new Map<StepStatement, "replace" | "delete or update">();
+  readonly cascading = new Map<StepStatement, "replace" | "other">();
   /** The statements that ask for foreign keys, and whose DELETE or UPDATE can meet a RESTRICT. */
   readonly restricted = new Set<StepStatement>();
   /** The tables with a new key that has no values, so that only its definition can be wrong. */
@@ -180,7 +180,7 @@ export class StepScope {
   /** Notes the actions that a write can set off, and returns their writes. */
   #followActions(statement: StepStatement, write: Write): Write[] {
     const { type, table } = write;
-    const cause = type === "delete" && write.replaces ? "replace" : "delete or update";
+    const cause = type === "delete" && write.replaces ? "replace" : "other";
     const primaryKey = this.#primaryKeys.get(table) ?? [];
     return this.#definitions.flatMap((one) => {
       if (one.type !== "action" || !this.tables.of(table).includes(one.parent) || one.event !== type) return [];

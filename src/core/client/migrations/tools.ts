@@ -4,50 +4,38 @@
  * a position does not, so in that case the schema decides: steps that have run have left their tables and columns.
  */
 import { codeOf, foldCase } from "../../sql/words/mod.ts";
-import { type Journal, type JournalEntry, readJournals, readTables } from "./journals.ts";
-import { type MigrationTarget, readRows } from "./target.ts";
+import { baseNameOf, type Journal, type JournalEntry, readJournals, readTables, stemOf } from "./journals.ts";
+import { compareWithOrm, ormTables, type State } from "./orm-journals.ts";
+import { type KnownStep, labelOf, repairAdvice } from "./plan.ts";
+import type { MigrationTarget } from "./target.ts";
 import { readTraces } from "./traces.ts";
-
-interface Step {
-  readonly name: string | null;
-  readonly sql: string;
-}
-
-/** The baseline must equal the number of migrations that Drizzle or Prisma has applied. */
-const counts = {
-  __drizzle_migrations: "count(DISTINCT created_at)",
-  _prisma_migrations: "count(DISTINCT migration_name) FILTER (WHERE finished_at NOTNULL)",
-};
 
 /** Returns why the steps must not run in a database that another tool has migrated, or null if they may. */
 export async function otherToolRefusal(
   target: MigrationTarget,
-  steps: readonly Step[],
+  steps: readonly KnownStep[],
   version: number,
   baseline: number | undefined,
   warn: (text: string) => void,
 ): Promise<string | null> {
   const tables = await readTables(target);
-  const counted = tables
-    .map(({ name }) => name)
-    .find((name): name is keyof typeof counts => Object.hasOwn(counts, name));
-  if (counted !== undefined && version === 0) {
-    const [row] = await readRows<{ count: number }>(target, `SELECT ${counts[counted]} AS count FROM ${counted}`);
-    if (row?.count === baseline) return null;
-    const found = `the baseline is ${baseline ?? "not set"}, but ${counted} records ${row?.count}`;
-    return `${found}: set baseline or user_version to the number of steps it has had`;
-  }
+  const others = tables.filter(({ name }) => !ormTables.includes(name));
   // A database with a version doesn't start over, so its other tables aren't worth a search.
-  const journals = await readJournals(target, tables, version === 0 ? steps.flatMap(fileNamesOf) : []);
+  const journals = await readJournals(target, others, version === 0 ? steps.flatMap(fileNamesOf) : []);
   const all = journals.flatMap((journal) => compare(journal, steps) ?? []);
   const comparisons = await withoutLookalikes(target, all, steps, version > 0 ? version : (baseline ?? 0), warn);
+  for (const { name: table } of tables.filter((one) => !others.includes(one)))
+    comparisons.push({ ...(await compareWithOrm(target, table, steps)), table, matchedBy: "name" });
+  const surest = comparisons.toSorted((a, b) => a.certainCount - b.certainCount).at(-1);
+  if (version === 0 && surest?.hasUnknown !== undefined) return ormRefusal(surest, steps, baseline);
   // If a project has changed tools, the journal that reaches furthest gives the right advice.
   for (const comparison of comparisons.sort((a, b) => b.states.length - a.states.length)) {
     if (version > 0) {
       // The application may have set the version itself. Only names are evidence enough against it.
-      const { table, certainCount } = comparison;
+      const { table, states, certainCount } = comparison;
       if (certainCount <= version) continue;
-      return `user_version is ${version}, but ${table} records ${steps[certainCount - 1]?.name}: pass -repair ${certainCount} to adopt the database`;
+      if (states.includes("absent", version)) return refusalOf(comparison, steps);
+      return `user_version is ${version}, but ${table} records ${steps.map(labelOf)[certainCount - 1]}: pass -repair ${certainCount} to adopt the database`;
     }
     const refusal = refusalOf(comparison, steps, baseline);
     if (refusal !== null && (await concernsSteps(target, comparison, steps, baseline, warn))) return refusal;
@@ -62,7 +50,7 @@ export async function otherToolRefusal(
 async function withoutLookalikes(
   target: MigrationTarget,
   comparisons: readonly Comparison[],
-  steps: readonly Step[],
+  steps: readonly KnownStep[],
   appliedCount: number,
   warn: (text: string) => void,
 ): Promise<Comparison[]> {
@@ -90,11 +78,8 @@ interface FileKey {
 /** Matches Flyway's `V1_2__`, Diesel's `2024-01-31-120000`, or plain and dotted numbers with Postgrator's `.do`. */
 const versionPattern = /^[vu]?(\d[\d._]*(?=__)|\d{4}-\d\d-\d\d[\d-]*|\d+(?:\.\d+)*)(?:\.do\b)?/;
 
-const baseNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
-const stemOf = (name: string): string => baseNameOf(foldCase(name).replace(/(?:[./]up|\/migration)?\.sql$/, ""));
-
 /** Returns the spellings of a step's name that are unlikely to be an application's data, unlike `users` or `20240131`. */
-function fileNamesOf({ name }: Step): string[] {
+function fileNamesOf({ name }: KnownStep): string[] {
   if (name === null) return [];
   const stem = stemOf(name);
   const names = [stem, `${stem}.sql`, baseNameOf(foldCase(name))];
@@ -112,7 +97,6 @@ function keyOf(name: string): FileKey {
 }
 
 type Entry = JournalEntry & FileKey;
-type State = "applied" | "failed" | "absent";
 
 interface Comparison {
   readonly table: string;
@@ -122,8 +106,10 @@ interface Comparison {
   /** The number of steps up to the last one that the journal identifies beyond doubt. */
   readonly certainCount: number;
   /** Whether the steps reach as far as the journal does. */
-  readonly isComplete: boolean;
-  readonly isCandidate: boolean;
+  readonly isComplete?: boolean;
+  readonly isCandidate?: boolean;
+  /** Only for Drizzle and Prisma: whether some rows identify no step. */
+  readonly hasUnknown?: boolean;
 }
 
 const isSame = (a: FileKey, b: FileKey): boolean => a.version === b.version && a.description === b.description;
@@ -139,7 +125,7 @@ function namesFile(entry: Entry, key: FileKey): boolean {
 }
 
 /** Returns null for a candidate that names none of the steps. */
-function compare({ table, entries: rows, isCandidate }: Journal, steps: readonly Step[]): Comparison | null {
+function compare({ table, entries: rows, isCandidate }: Journal, steps: readonly KnownStep[]): Comparison | null {
   let entries = rows.map((row): Entry => ({ ...row, ...keyOf(row.name) }));
   let keys = steps.map(({ name }) => keyOf(name ?? ""));
   let matchedBy: Comparison["matchedBy"];
@@ -189,7 +175,7 @@ function stateOf(key: FileKey, entries: readonly Entry[], unclaimed: readonly En
 async function concernsSteps(
   target: MigrationTarget,
   { table, states, matchedBy, certainCount, isComplete }: Comparison,
-  steps: readonly Step[],
+  steps: readonly KnownStep[],
   baseline: number | undefined,
   warn: (text: string) => void,
 ): Promise<boolean> {
@@ -200,7 +186,7 @@ async function concernsSteps(
   const scripts = repeated.map(({ sql }) => sql);
   const traces = await readTraces(target, scripts);
   // The same number with another description is another file, unless everything else says that it was renamed.
-  if (matchedBy === "number despite name") return traces === "found" && isComplete && baseline === undefined;
+  if (matchedBy === "number despite name") return traces === "found" && isComplete === true && baseline === undefined;
   if (traces !== "unknown") return traces === "found";
   if (baseline !== undefined) return true;
   // A history begins by creating something, so these steps are new, unless its beginning is gone. That guess must not delete data.
@@ -213,30 +199,39 @@ async function concernsSteps(
 
 /** Returns what contradicts the baseline, assuming that the journal is about these steps. */
 function refusalOf(
-  { table, states, matchedBy, isComplete, isCandidate }: Comparison,
-  steps: readonly Step[],
+  { table, states, matchedBy, isComplete, isCandidate, hasUnknown }: Comparison,
+  steps: readonly KnownStep[],
   baseline = 0,
 ): string | null {
-  const nameAt = (index: number): string => steps[index]?.name ?? `step ${index + 1}`;
+  const labels = steps.map(labelOf);
   const count = states.length;
-  const last = nameAt(count - 1);
-  // We can't tell how an unknown tool marks a step that has failed or was undone.
-  const ifFewer = isCandidate ? "; if it has had fewer steps, pass their number with -repair" : "";
-  const ifNew = matchedBy === "name" ? ifFewer : "; if these steps are all new, pass -baseline 0";
+  const last = labels[count - 1];
+  // We can't tell how an unknown tool marks a step that has failed or was undone, nor what an unknown row stands for.
+  const ifWrong = isCandidate || hasUnknown ? "; if it has had other steps, pass their number with -repair" : "";
+  const ifNew = matchedBy === "name" ? ifWrong : "; if these steps are all new, pass -baseline 0";
   // A baseline vouches for the steps that ran before the journal began.
   const first = states.findIndex((state) => state !== "absent");
   const gap = states.indexOf("absent", baseline >= first ? first : 0);
   if (gap >= 0)
-    return `${table} records ${last}, but not the earlier ${nameAt(gap)}: apply what is missing by hand, then pass -repair ${count}${ifNew}`;
+    return `${table} records ${last}, but not the earlier ${labels[gap]}: apply what is missing by hand, then pass -repair ${count}${ifNew}`;
   const failed = states.indexOf("failed");
   if (failed >= 0) {
     const isLast = failed === count - 1;
     if (isLast && failed > 0 && baseline === failed) return null;
     const undo = isLast && failed > 0 ? `, or undo it and pass -baseline ${failed}` : "";
-    return `${table} records that ${nameAt(failed)} failed, perhaps halfway: finish it by hand and pass -repair ${count}${undo}${ifNew}`;
+    return `${table} records that ${labels[failed]} failed, perhaps halfway: finish it by hand and pass -repair ${count}${undo}${ifNew}`;
   }
   if (baseline >= count) return null;
   if (matchedBy === "position" && !isComplete)
     return `${table} shows that another tool has migrated this database: pass -baseline with the number of steps that it has had${ifNew}`;
   return `${table} shows that another tool has applied the steps up to ${last}: pass -baseline ${count} to adopt the database${ifNew}`;
+}
+
+/** After Drizzle or Prisma, the baseline must be exactly the steps that the tool has applied. */
+function ormRefusal(comparison: Comparison, steps: readonly KnownStep[], baseline: number | undefined): string | null {
+  const { table, states, certainCount } = comparison;
+  const count = states.lastIndexOf("applied") + 1;
+  if (baseline === count && states.slice(0, count).every((state) => state === "applied")) return null;
+  if (certainCount > 0 || states.includes("failed")) return refusalOf(comparison, steps);
+  return `${table} records none of these steps: ${repairAdvice(steps, [Math.min(count, 1), count, 0])}`;
 }
