@@ -21,7 +21,8 @@ export function maintained(host: NodeHost, local: LocalOperations, signal: Abort
       return page.ok ? page.value.map(listedDatabase) : [];
     },
     vacuum: () => faultOf(sql.execute("VACUUM", optionsFor()).then(orThrow)),
-    optimize: (database) => faultOf(refreshStatistics(optimized(sql, optionsFor(database)))),
+    optimize: (database) =>
+      faultOf(refreshStatistics(optimized(sql, optionsFor(database)), database === undefined ? "default" : "named")),
   };
 }
 

@@ -57,8 +57,11 @@ test("an analysis in the middle of a transaction keeps its full-text changes", a
 const padding = "CREATE TABLE padding AS SELECT zeroblob(1100000)";
 const table = (name: string, rows: number) =>
   `CREATE TABLE ${name}(v UNIQUE); ${series(rows)} INSERT INTO ${name} SELECT i FROM s`;
+/** Leaves out the tables that have only a row count. */
 const analyzedTables = async (db: Pick<Database, "query">) =>
-  (await db.query("SELECT DISTINCT tbl FROM sqlite_stat1 ORDER BY 1")).map(({ tbl }) => tbl);
+  (await db.query("SELECT DISTINCT tbl FROM sqlite_stat1 WHERE idx NOT NULL ORDER BY 1")).map(({ tbl }) => tbl);
+const countOf = async (db: Pick<Database, "query">, name: string) =>
+  (await db.query("SELECT stat FROM sqlite_stat1 WHERE tbl = ? AND idx IS NULL", name))[0]?.stat;
 
 /** Opens a node that optimizes all the time. `pass` resolves after a whole pass that began after the call. */
 async function optimizing() {
@@ -73,7 +76,7 @@ async function optimizing() {
   return { node, pass, databases: [node, await node.databases.create("large")] };
 }
 
-test("the leader analyzes only tables with 10,000 rows, and writes nothing to a database without one", async () => {
+test("the leader analyzes large tables and counts small ones, but leaves alone a tenant without a large one", async () => {
   const { node, pass, databases } = await optimizing();
   const smallTables = Array.from({ length: 60 }, (_, at) => table(`t${at}`, 1)).join(";");
   for (const db of databases) await db.exec(`${jobs}; ${padding}; ${table(`"it's ""1"""`, 9999)}; ${smallTables}`);
@@ -86,13 +89,20 @@ test("the leader analyzes only tables with 10,000 rows, and writes nothing to a 
     await pass();
     expect(Number(await lastIndex()) - Number(before)).toBe(0);
   };
+  await pass();
   await expectNoWrite();
-  for (const db of [small, ...databases]) await expect(analyzedTables(db)).rejects.toThrow("no such table");
+  expect(await analyzedTables(node)).toEqual([]);
+  expect(await countOf(node, `it's "1"`)).toBe("9999");
+  for (const db of [small, node.database("large")]) await expect(analyzedTables(db)).rejects.toThrow("no such table");
   for (const db of databases)
     await db.exec(`INSERT INTO "it's ""1""" VALUES(0); CREATE INDEX none ON "it's ""1"""(v) WHERE v < 0;
       ${series(10_000)} INSERT INTO notes SELECT 'tea' FROM s`);
   await pass();
-  for (const db of databases) expect(await analyzedTables(db)).toEqual([`it's "1"`, "notes_content", "notes_docsize"]);
+  for (const db of databases) {
+    expect(await analyzedTables(db)).toEqual([`it's "1"`]);
+    expect([await countOf(db, "t59"), await countOf(db, "notes_config")]).toEqual(["100", "100"]);
+    expect(Number(await countOf(db, "notes_content"))).toBeGreaterThan(999);
+  }
   await expectNoWrite();
 });
 
@@ -107,6 +117,7 @@ test("the statistics of a small table stay until its size has changed tenfold", 
   await pass();
   for (const db of databases) {
     expect(await analyzedTables(db)).toEqual(["kept"]);
+    expect([await countOf(db, "grown"), await countOf(db, "emptied")]).toEqual(["5001", "100"]);
     const plan = "EXPLAIN QUERY PLAN SELECT * FROM grown WHERE rowid IN (4, 5, 6)";
     const plans = [await db.query(plan), (await db.batch([plan]))[0]?.rows];
     expect(plans).toMatchObject(Array(2).fill([{ detail: expect.stringContaining("SEARCH") }]));
