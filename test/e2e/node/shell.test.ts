@@ -205,3 +205,39 @@ COMMIT;`,
   const ran = spawnSync(program, [...args, "-p", String(port)], { cwd: tempDir, input, encoding: "utf8" });
   expect(ran.stdout.split(`127.0.0.1:${port}> `).slice(1, -1)).toEqual(lines.map(([, printed]) => printed));
 });
+
+test("the shell loads a dump that drops sqlite_sequence, and runs it as a script for a user who may not load", async () => {
+  const tempDir = workspace();
+  const users = [
+    { username: "admin", password: "a", perms: ["all"] },
+    { username: "writer", password: "w", perms: ["execute", "query", "status"] },
+  ];
+  writeFileSync(join(tempDir, "users.json"), JSON.stringify(users));
+  const { port } = await startNode(anyRuntime, join(tempDir, "data"), ["-auth", join(tempDir, "users.json")]);
+  const table = (name: string): string => `DROP TABLE IF EXISTS "${name}";
+CREATE TABLE "${name}"(id INTEGER PRIMARY KEY AUTOINCREMENT);
+INSERT INTO "${name}" VALUES(1);`;
+  const dump = `-- Adminer 4.8.1 SQLite 3 dump
+${table("box")}
+DROP TABLE IF EXISTS "sqlite_sequence";
+CREATE TABLE "sqlite_sequence"("name", "seq");
+INSERT INTO "sqlite_sequence" ("name", "seq") VALUES ('box', '5'), ('tray', '7');
+${table("tray")}
+-- end`;
+  writeFileSync(join(tempDir, "dump.sql"), dump);
+  writeFileSync(join(tempDir, "seed.sql"), `INSERT INTO sqlite_sequence VALUES('later', 9);\n${table("later")}`);
+  const [program = "", ...args] = rqliteIn(tempDir, "node");
+  const shell = (user: string, lines: readonly string[]): string => {
+    const input = [".mode csv", ...lines, ""].join("\n");
+    return spawnSync(program, [...args, "-p", String(port), "-u", user], { cwd: tempDir, input, encoding: "utf8" })
+      .stdout;
+  };
+  const counters = "SELECT group_concat(name || quote(seq), ' ' ORDER BY name) FROM sqlite_sequence";
+  const loads = [".read dump.sql", counters, ".read dump.sql", counters, ".restore dump.sql", counters];
+  const loaded = shell("admin:a", loads);
+  expect(loaded).not.toMatch(/err/i);
+  expect(loaded.match(/box5 tray7\b/g)).toHaveLength(3);
+  const seeded = shell("writer:w", [".read seed.sql", counters]);
+  expect(seeded).not.toMatch(/err/i);
+  expect(seeded).toContain("box5 later9 tray7");
+});

@@ -1,10 +1,11 @@
 import { nearest } from "../../base/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
 import { type Command, confirm, dumpArguments, needed, pathOf, userSchema } from "./command.ts";
+import { isLooseDump } from "./dump-statements.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
 import { readScript } from "./script-file.ts";
-import { type ApiResponse, CommandError, levels, readAnswer, type Session, upload } from "./session.ts";
+import { type ApiResponse, CommandError, levels, RefusedError, readAnswer, type Session, upload } from "./session.ts";
 import { isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
 import { isCommand, isExit, splitScript } from "./statement-lines.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
@@ -99,6 +100,19 @@ async function boot(session: Session, file: string): Promise<void> {
 const isExportOfD1 = (text: string): boolean =>
   ["\n", "\r\n"].some((end) => text.startsWith(`PRAGMA defer_foreign_keys=TRUE;${end}CREATE TABLE `));
 
+/** Returns false if the user may not load, or if the dump is too large for one request. */
+async function loadWhole(session: Session, statements: readonly string[]): Promise<boolean> {
+  await session.script.flush();
+  try {
+    for (const result of await session.run("load", [...session.script.settings, ...statements]))
+      session.printResult(result, "");
+    return true;
+  } catch (error) {
+    if (error instanceof RefusedError) return false;
+    throw error;
+  }
+}
+
 /** Runs the statements and commands of a file. Each begins a line, and may go on in the next ones. */
 async function read(session: Session, file: string): Promise<void> {
   // This refuses a pipe or a missing file.
@@ -107,8 +121,10 @@ async function read(session: Session, file: string): Promise<void> {
   const text = script?.text ?? "";
   if (isExportOfD1(text)) return restore(session, file);
   if (script?.problem) session.note(`warning: ${file}: ${script.problem}`);
+  const statements = [...splitScript(text)];
+  if (!session.script.isInTransaction && isLooseDump(statements) && (await loadWhole(session, statements))) return;
   await session.script.include(async () => {
-    for (const statement of splitScript(text)) {
+    for (const statement of statements) {
       if (session.hasBailed || isExit(statement)) return;
       await (isCommand(statement) ? runLine(session, statement) : session.script.add(statement));
     }

@@ -1,5 +1,6 @@
 import { codeOf, nameOf, tokensOf } from "../../sql/words/mod.ts";
 import { CarriedRowId } from "./carried-row-id.ts";
+import { definesOwnTable, needsLoad } from "./dump-statements.ts";
 import { statementsOf } from "./statement-text.ts";
 import type { Json } from "./verbatim-json.ts";
 
@@ -16,13 +17,6 @@ const queryLike = /\breturning\b|^(?:create|drop) trigger if\b/;
 /** Settings of a connection that change what statements do. A node keeps them for one request. */
 const setting =
   /^pragma (foreign_keys|recursive_triggers|legacy_alter_table|case_sensitive_like|ignore_check_constraints) [=(]/;
-/** A table of SQLite's own, or a hidden one that may exist already, as `sqlite3` lists it. Only `/db/load` takes it. */
-const ownTable = /^create table (?:(?:if not exists )?sqlite_|quolite_migrations \()/;
-/** Other statements of dumps that need `/db/load`. */
-const dumped = /^(?:pragma writable_schema|insert .* values .*[(,] (?:- )?inf [,)])/;
-
-const fillsOwnTable = (text: string, code: string): boolean =>
-  code.startsWith("insert into ") && /sqlite_/i.test(text) && nameOf(tokensOf(text)[2]).startsWith("sqlite_");
 
 /** Returns the name that a SAVEPOINT or a RELEASE ends with. */
 const savepointOf = (text: string): string => nameOf(tokensOf(text).at(-1));
@@ -76,6 +70,11 @@ export class Script {
     return this.#transaction !== null;
   }
 
+  /** The statements that begin each request. */
+  get settings(): readonly string[] {
+    return [...this.#settings.values()];
+  }
+
   /** Takes a text of one or more statements. Writes may wait for `flush`, and a transaction waits for its end. */
   async add(sql: string): Promise<void> {
     const statements = statementsOf(sql).map((text) => ({ text, code: codeOf(text) }));
@@ -121,7 +120,7 @@ export class Script {
       await this.#runTransaction(transaction, isEnd);
       return;
     }
-    if (write.test(code) && !ownTable.test(code)) return this.#addWrite(text);
+    if (write.test(code) && !definesOwnTable(text, code)) return this.#addWrite(text);
     await this.flush();
     const name = setting.exec(code)?.[1];
     if (/^begin\b/.test(code)) this.#transaction = { statements: [text], savepoint: null };
@@ -129,7 +128,7 @@ export class Script {
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({}, text);
-    } else if (ownTable.test(code)) await this.#runText([text], "load");
+    } else if (definesOwnTable(text, code)) await this.#runText([text], "load");
     else if ((await this.#run([text])) && /^attach\b/.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
@@ -145,25 +144,22 @@ export class Script {
   /** Runs a transaction, which its first error undoes. */
   async #runTransaction({ statements, savepoint }: Transaction, isCommitted: boolean): Promise<void> {
     const codes = statements.map(codeOf);
-    const needsLoad = codes.some(
-      (code, at) => ownTable.test(code) || dumped.test(code) || fillsOwnTable(statements[at] ?? "", code),
-    );
+    const isDump = statements.some((text, at) => needsLoad(text, codes[at] ?? ""));
     // One text has one result. A list has one for each statement, but no place for settings before its transaction.
-    const isList =
-      isCommitted && !needsLoad && this.#settings.size === 0 && codes.some((code) => returnsRows.test(code));
+    const isList = isCommitted && !isDump && this.#settings.size === 0 && codes.some((code) => returnsRows.test(code));
     // A ROLLBACK TO needs its savepoint.
     const listed =
       savepoint !== null && codes.some((code) => /^rollback\b/.test(code)) ? statements : statements.slice(1, -1);
     const isDone = isList
       ? await this.#run(listed, ["transaction"])
-      : await this.#runText(statements, needsLoad ? "load" : "execute");
+      : await this.#runText(statements, isDump ? "load" : "execute");
     if (isDone === false || (isDone === true && !isCommitted)) this.#session.note("The transaction was rolled back.");
   }
 
   /** Sends statements as a list, and prints each result. Returns the same as `#print`. */
   #run(statements: readonly string[], parameters: readonly string[] = []): Promise<boolean | null> {
     const session = this.#session;
-    const settings = [...this.#settings.values()];
+    const { settings } = this;
     const endpoint = session.settings.forcewrites ? "execute" : "request";
     return this.#print(statements, async (sent) =>
       (await session.run(endpoint, [...settings, ...sent], parameters)).slice(settings.length),
@@ -173,7 +169,7 @@ export class Script {
   /** Sends statements as one text, which ends at its first error. Returns the same as `#print`. */
   #runText(statements: readonly string[], endpoint: "execute" | "load"): Promise<boolean | null> {
     // A statement may end with a comment.
-    const text = [...this.#settings.values(), ...statements].join("\n;");
+    const text = [...this.settings, ...statements].join("\n;");
     return this.#print([text], (sent) => this.#session.run(endpoint, sent));
   }
 

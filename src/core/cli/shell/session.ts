@@ -66,6 +66,9 @@ export class CommandError extends Error {
   override readonly name = "CommandError";
 }
 
+/** The node has refused a request without running any of it. */
+export class RefusedError extends CommandError {}
+
 /** An answer that was read to its end. */
 export interface ApiResponse {
   readonly status: number;
@@ -351,7 +354,10 @@ const secondsOf = (value: Json): string => numberOf(value).toFixed(6);
 
 /** Returns the results of the statements. Throws CommandError. */
 function resultsOf({ status, line, text }: ApiResponse): readonly Json[] {
-  if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
+  if (status !== 200) {
+    const message = `server responded with ${line}: ${text.trim()}`;
+    throw [401, 403, 413, 501].includes(status) ? new RefusedError(message) : new CommandError(message);
+  }
   const parsed = parseVerbatim(text);
   const error = textOf(parsed, "error");
   if (error !== null) throw new CommandError(error);

@@ -14,7 +14,6 @@ import {
   eachToken,
   foldCase,
   isOn,
-  nameOf,
   quotedName,
   quotedText,
   readStatement,
@@ -27,6 +26,7 @@ import {
 } from "../words/mod.ts";
 import { hasForeignLeaseTable } from "./kept-leases.ts";
 import { ScriptSummary } from "./script-summary.ts";
+import { isSkipped, SqliteTables } from "./sqlite-tables.ts";
 
 const decoder = new TextDecoder();
 
@@ -34,19 +34,10 @@ const decoder = new TextDecoder();
 /** A dump's INSERT of a virtual table into the schema. libSQL writes the line ends of its definition with `replace`. */
 const schemaRow =
   /^insert into sqlite_(?:schema|master) (?:\( type , name , tbl_name , rootpage , sql \) )?values \( x , x , x , 0 , (?:replace \( ){0,2}x (?:, x , char \( 1[03] \) \) ){0,2}\)$/;
-const sequenceTable = /^create table (?:if not exists )?sqlite_sequence \( name , seq \)$/;
-const statisticsTable = /^create table (?:if not exists )?sqlite_stat\d \([\w ,]*\)$/;
 const createdTable = /^create table (\w+) \(/;
 /** More than any of these patterns needs. */
 const tokensMax = 64;
 
-/** Creates SQLite's table of AUTOINCREMENT values. */
-const makeSequenceTable =
-  "CREATE TABLE quolite_sequence(id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE quolite_sequence";
-const repeatedSequences = "SELECT name FROM sqlite_sequence GROUP BY name HAVING count(*) > 1";
-/** Dumps by `sqlite3` 3.47 to 3.50 insert their sequence values although loading the rows has already created some. */
-const keepLastSequences =
-  "DELETE FROM sqlite_sequence WHERE rowid NOT IN (SELECT max(rowid) FROM sqlite_sequence GROUP BY name)";
 /** Errors of virtual tables that only this build can't use. */
 const notAvailable = /no such (?:module|tokenizer)/;
 
@@ -70,11 +61,17 @@ export class DumpLoad {
   /** Number of rows that broke a foreign key before the load. Null unless the check is left to `finish`. */
   #violationsBefore: number | null = null;
   #replacesAll = false;
-  /** True once `runRefused` has run a statement, which may have changed something. */
-  hasRun = false;
+  readonly #sqliteTables: SqliteTables;
+  #hasRunRefused = false;
 
   constructor(connection: SqlConnection) {
     this.#connection = connection;
+    this.#sqliteTables = new SqliteTables(connection);
+  }
+
+  /** Whether it has run statements of its own, which may have changed something. */
+  get hasRun(): boolean {
+    return this.#hasRunRefused || this.#sqliteTables.hasRun;
   }
 
   /** Starts the load. For a D1 export, defers foreign key checks to `finish`, because children may come before their parents. */
@@ -88,25 +85,21 @@ export class DumpLoad {
     this.#connection.setForeignKeys(false);
   }
 
-  /**
-   * Runs the statement at `from`, which SQLite has refused with `error`, and prepares the next one. Returns the error
-   * if no dump contains such a statement.
-   */
-  runRefused(
+  /** Prepares the first statement from `from` on that SQLite accepts. Runs or skips those before it, unless no dump contains such a one. */
+  prepare(
     sql: Uint8Array,
     from: number,
-    error: SqlError,
-    prepare = (at: number) => this.#connection.prepare(sql, at),
+    prepareAt: (at: number) => Outcome<PreparedText, SqlError>,
   ): Outcome<PreparedText, SqlError> {
-    for (let [end, refusal] = [from, error]; ; ) {
-      const start = new WordReader(sql, end).at;
-      end = statementEnd(sql, start);
-      const ran = this.#run(textOf(sql.subarray(start, end)), refusal);
+    for (let at = from; ; at = statementEnd(sql, at)) {
+      const ready = this.#sqliteTables.prepareFor(sql, at);
+      if (!ready.ok) return ready;
+      const prepared = prepareAt(at);
+      if (prepared.ok) return prepared;
+      if (isSkipped(sql, at, prepared.error)) continue;
+      const ran = this.#run(textOf(sql.subarray(new WordReader(sql, at).at, statementEnd(sql, at))), prepared.error);
       if (!ran.ok) return ran;
-      this.hasRun = true;
-      const next = prepare(end);
-      if (next.ok) return next;
-      refusal = next.error;
+      this.#hasRunRefused = true;
     }
   }
 
@@ -126,9 +119,8 @@ export class DumpLoad {
       if (!after.ok) return after.error.message;
       if (Number(after.value[0]) > this.#violationsBefore) return "FOREIGN KEY constraint failed: nothing was loaded";
     }
-    const repeated = untrustedColumn(connection, repeatedSequences);
-    const kept = repeated.ok && repeated.value.length > 0 ? connection.run(keepLastSequences) : null;
-    if (kept?.ok === false) return kept.error.message;
+    const merged = this.#sqliteTables.finish();
+    if (!merged.ok) return merged.error.message;
     const error = dropShadowTables(connection);
     if (error !== null || this.#added.size === 0) return error;
     connection.mustRun("PRAGMA writable_schema=RESET");
@@ -158,15 +150,10 @@ export class DumpLoad {
       this.#added.add(name);
       return connection.runOnSchema(statement);
     }
-    if (sequenceTable.test(code)) return connection.run(makeSequenceTable);
     // The `.schema` of a backup lists quolite's own tables, which it creates when it needs them.
     if (ownTableContents.has(createdTable.exec(code)?.[1] ?? "")) return done(null);
     if (refusal.message === "table quolite_leases already exists") return this.#emptyLeases(refusal);
     if (refusal.message === `table ${migrationsTable} already exists`) return this.#emptyMigrations();
-    if (statisticsTable.test(code)) return connection.run("ANALYZE sqlite_schema");
-    // This build of SQLite doesn't use these statistics.
-    const isUnused = code.startsWith("insert into ") && /^sqlite_stat[34]$/.test(nameOf(tokens[2]));
-    if (isUnused && refusal.message.startsWith("no such table")) return done(null);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);
     // `sqlite3` 3.52 and 3.53 write an infinite number as `Inf`, and libSQL as `inf`. Before VALUES, that is a name.
     const infinity = /^no such column: ([Ii]nf)$/.exec(refusal.message)?.[1];

@@ -1,6 +1,14 @@
 /** Tells from the first words of a script's statements what it will do to a database's tables. */
 import { migrationsTable, ownerFinder, type SqlConnection, virtualTablesOf } from "../sqlite/mod.ts";
-import { foldCase, statementEnd, WordReader } from "../words/mod.ts";
+import {
+  foldCase,
+  isOnSqliteTable,
+  qualifiedName,
+  readTableStatement,
+  statementEnd,
+  type TableStatement,
+  WordReader,
+} from "../words/mod.ts";
 
 export const usersTables = `main.sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*'
   AND name NOT IN ('quolite_leases', '${migrationsTable}')`;
@@ -12,11 +20,6 @@ export function beginsAsDump(sql: Uint8Array): boolean {
     if (words.take("pragma")) setsForeignKeys ||= words.take("foreign_keys");
     else if (!words.take("drop")) return setsForeignKeys && words.take("begin");
   }
-}
-
-function qualifiedName(words: WordReader): readonly [schema: string, name: string] {
-  const first = words.name() ?? "";
-  return words.takeSign(".") ? [first, words.name() ?? ""] : ["main", first];
 }
 
 export class ScriptSummary {
@@ -62,19 +65,17 @@ export class ScriptSummary {
   }
 
   #readStatement(words: WordReader): void {
-    const verb = words.takeOneOf(["alter", "create", "drop"]);
-    if (verb !== null) this.#readDefinition(verb, words);
+    const statement = readTableStatement(words);
+    if (statement !== null) this.#noteDefinition(statement, words);
     else if (words.take("rollback")) this.#mayCarryRows = true;
     else if (words.take("commit")) this.#isInDump = false;
     else if (words.take("pragma") && qualifiedName(words).join(".") === "main.user_version" && !words.isAtEnd)
       this.versionSetter = this.#isInDump ? "dump" : "user";
   }
 
-  #readDefinition(verb: "alter" | "create" | "drop", words: WordReader): void {
-    words.takeOneOf(["temp", "temporary", "virtual"]);
-    if (!words.take("table")) return;
-    while (words.takeOneOf(["if", "not", "exists"]) !== null);
-    const [schema, name] = qualifiedName(words);
+  #noteDefinition(statement: TableStatement, words: WordReader): void {
+    const { verb, schema, table: name } = statement;
+    if ((verb !== "alter" && verb !== "create" && verb !== "drop") || isOnSqliteTable(statement)) return;
     if (name === migrationsTable) {
       this.#isInDump = verb === "create";
       this.hasRecord ||= this.#isInDump;

@@ -1,4 +1,5 @@
 import { quotedName } from "./sql-text.ts";
+import { readTableStatement } from "./table-statement.ts";
 import { WordReader } from "./word-reader.ts";
 
 /** The columns that an INSERT without a list of columns fills, and the INTEGER PRIMARY KEY among them. ASCII is in lower case. */
@@ -22,13 +23,10 @@ const encoder = new TextEncoder();
 
 /** Reads an INSERT or REPLACE up to its columns, and returns the name of its table. Returns null for other statements. */
 export function insertedTable(words: WordReader): string | null {
-  if (!words.take("insert") && !words.take("replace")) return null;
-  if (words.take("or")) words.skip();
-  words.take("into");
-  const first = words.name();
-  const table = words.takeSign(".") ? words.name() : first;
+  const statement = readTableStatement(words);
+  if (statement?.verb !== "insert") return null;
   if (words.take("as")) words.skip();
-  return table;
+  return statement.table;
 }
 
 /**

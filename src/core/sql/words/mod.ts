@@ -29,6 +29,7 @@ export {
   type TransactionMode,
   type TransactionVerb,
 } from "./statement-words.ts";
+export { isOnSqliteTable, qualifiedName, readTableStatement, type TableStatement } from "./table-statement.ts";
 export {
   beginsWith,
   codeOf,

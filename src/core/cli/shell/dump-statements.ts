@@ -1,0 +1,53 @@
+/** Recognizes the statements of dumps that only `/db/load` runs correctly. */
+import {
+  codeOf,
+  firstWord,
+  readTableStatement,
+  readTransactionVerb,
+  type TableStatement,
+  WordReader,
+} from "../../sql/words/mod.ts";
+import { isWrite, statementsOf } from "./statement-text.ts";
+
+/** A hidden table that may exist already, as `sqlite3` lists it. */
+const hiddenTable = /^create table quolite_migrations \(/;
+const dumped = /^(?:pragma writable_schema|insert .* values .*[(,] (?:- )?inf [,)])/;
+const encoder = new TextEncoder();
+
+/** Returns the beginning of a statement on one of SQLite's own tables, or null for any other. */
+function onOwnTable(text: string): TableStatement | null {
+  const statement = /sqlite_/i.test(text) ? readTableStatement(new WordReader(encoder.encode(text))) : null;
+  return statement?.table.startsWith("sqlite_") ? statement : null;
+}
+
+/** Whether it fills one of SQLite's tables, or drops the one that no other request may drop. */
+function replacesOwnRows(text: string): boolean {
+  const statement = onOwnTable(text);
+  return statement?.verb === "insert" || (statement?.verb === "drop" && statement.table === "sqlite_sequence");
+}
+
+export const definesOwnTable = (text: string, code: string): boolean =>
+  hiddenTable.test(code) || onOwnTable(text)?.verb === "create";
+
+/** Whether a transaction with this statement is a dump. */
+export const needsLoad = (text: string, code: string): boolean =>
+  definesOwnTable(text, code) || dumped.test(code) || (/^(?:drop|insert into) /.test(code) && replacesOwnRows(text));
+
+/**
+ * Whether a file replaces the rows of SQLite's own tables outside of a transaction. Its counters only come out right if one load sees all
+ * of it. A file that has commands or queries, or that leaves a transaction open, is a script instead.
+ */
+export function isLooseDump(texts: readonly string[]): boolean {
+  if (!texts.some((text) => /sqlite_/i.test(text))) return false;
+  let isInTransaction = false;
+  let isLoose = false;
+  for (const text of texts.flatMap(statementsOf)) {
+    if (isWrite(text)) isLoose ||= !isInTransaction && replacesOwnRows(text);
+    else if (firstWord(text) !== "analyze" && !/^pragma .*=/.test(codeOf(text))) {
+      const verb = readTransactionVerb(encoder.encode(text));
+      if (verb === null) return false;
+      isInTransaction = verb.type === "begin";
+    }
+  }
+  return isLoose && !isInTransaction;
+}
