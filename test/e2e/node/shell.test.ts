@@ -209,6 +209,7 @@ COMMIT;`,
 test("the shell loads a dump that drops sqlite_sequence, and runs it as a script for a user who may not load", async () => {
   const tempDir = workspace();
   const users = [
+    { username: "*", perms: ["ready", "status"] },
     { username: "admin", password: "a", perms: ["all"] },
     { username: "writer", password: "w", perms: ["execute", "query", "status"] },
   ];

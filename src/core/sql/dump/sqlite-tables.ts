@@ -109,7 +109,8 @@ export function isSkipped(sql: Uint8Array, from: number, refusal: SqlError): boo
   const statement = readTableStatement(words);
   if (statement === null || !isOnSqliteTable(statement)) return false;
   if (statement.verb === "drop") return words.isAtEnd;
-  if (statement.verb !== "create") return /^no such table: (?:main\.)?sqlite_stat[2-4]$/i.test(refusal.message);
+  if (statement.verb !== "create")
+    return !usedTables.has(statement.table) && refusal.message.startsWith("no such table");
   if (!words.takeSign("(")) return false;
   while (words.name() !== null || words.takeSign(","));
   return words.takeSign(")") && words.isAtEnd;

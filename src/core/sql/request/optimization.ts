@@ -43,7 +43,10 @@ export async function refreshStatistics(db: OptimizedDatabase, kind: "default" |
   const candidates = new Set(listed.flatMap(([sql]) => candidate.exec(`${sql}`)?.[1]?.replaceAll('""', '"') ?? []));
   const tables = (await db.query(tablesSql)).map(([name]) => `${name}`);
   const recorded = await recordedRows(db, tables);
-  const sizes = await countRows(db, [...candidates]);
+  const sizes = await countRows(
+    db,
+    tables.filter((table) => candidates.has(table)),
+  );
   const large = sizes.filter(([, rows]) => rows >= analyzedRowsMin);
   if (kind === "named" && recorded.size === 0 && large.length === 0) return;
   const others = tables.filter((table) => !candidates.has(table) && !table.startsWith("sqlite_"));
