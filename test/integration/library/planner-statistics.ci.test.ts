@@ -76,7 +76,7 @@ async function optimizing() {
   return { node, pass, databases: [node, await node.databases.create("large")] };
 }
 
-test("the leader analyzes large tables and counts small ones, but leaves alone a tenant without a large one", async () => {
+test("the leader analyzes large tables and counts the small ones of the default database", async () => {
   const { node, pass, databases } = await optimizing();
   const smallTables = Array.from({ length: 60 }, (_, at) => table(`t${at}`, 1)).join(";");
   for (const db of databases) await db.exec(`${jobs}; ${padding}; ${table(`"it's ""1"""`, 9999)}; ${smallTables}`);
@@ -100,14 +100,14 @@ test("the leader analyzes large tables and counts small ones, but leaves alone a
   await pass();
   for (const db of databases) {
     expect(await analyzedTables(db)).toEqual([`it's "1"`]);
-    expect([await countOf(db, "t59"), await countOf(db, "notes_config")]).toEqual(["100", "100"]);
+    expect(await countOf(db, "t59")).toBe(db === node ? "100" : undefined);
     expect(Number(await countOf(db, "notes_content"))).toBeGreaterThan(999);
   }
   await expectNoWrite();
 });
 
 test("the statistics of a small table stay until its size has changed tenfold", async () => {
-  const { pass, databases } = await optimizing();
+  const { node, pass, databases } = await optimizing();
   for (const db of databases) {
     await db.exec(`${table("kept", 50)}; ${table("grown", 1)}; ${table("emptied", 20_000)}; ANALYZE; ${padding}`);
     await db.exec(
@@ -117,7 +117,9 @@ test("the statistics of a small table stay until its size has changed tenfold", 
   await pass();
   for (const db of databases) {
     expect(await analyzedTables(db)).toEqual(["kept"]);
-    expect([await countOf(db, "grown"), await countOf(db, "emptied")]).toEqual(["5001", "100"]);
+    expect([await countOf(db, "grown"), await countOf(db, "emptied")]).toEqual(
+      db === node ? ["5001", "100"] : [undefined, undefined],
+    );
     const plan = "EXPLAIN QUERY PLAN SELECT * FROM grown WHERE rowid IN (4, 5, 6)";
     const plans = [await db.query(plan), (await db.batch([plan]))[0]?.rows];
     expect(plans).toMatchObject(Array(2).fill([{ detail: expect.stringContaining("SEARCH") }]));

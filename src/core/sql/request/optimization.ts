@@ -22,7 +22,8 @@ const candidate = /^ANALYZE "main"\."(.*)"$/s;
 const limitSql = "PRAGMA analysis_limit=2000";
 /** Creates `sqlite_stat1` if it is missing, and makes all connections load it. */
 const reloadSql = "ANALYZE main.sqlite_schema";
-const tablesSql = "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage > 0";
+const tablesSql =
+  "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage > 0 AND name NOT GLOB 'sqlite_*'";
 const recordedSize = "max(CAST(stat AS INTEGER))";
 
 type Rows = readonly (readonly unknown[])[];
@@ -34,57 +35,54 @@ export interface OptimizedDatabase {
   execute(statements: readonly string[]): Promise<Rows>;
 }
 
+type DatabaseKind = "default" | "named";
+
 /**
- * Analyzes the large tables that need it, and records the sizes of small ones, unless their statistics still fit. Named databases without
- * statistics can share prepared statements, so they get none until a large table needs them.
+ * Analyzes the large tables that need it, and replaces the statistics of small ones by their sizes, unless they still fit. A named database
+ * gets no sizes, because each row of statistics makes a switch to it more expensive.
  */
-export async function refreshStatistics(db: OptimizedDatabase, kind: "default" | "named" = "named"): Promise<void> {
+export async function refreshStatistics(db: OptimizedDatabase, kind: DatabaseKind = "named"): Promise<void> {
   const listed = await db.execute([candidatesSql]);
   const candidates = new Set(listed.flatMap(([sql]) => candidate.exec(`${sql}`)?.[1]?.replaceAll('""', '"') ?? []));
-  const tables = (await db.query(tablesSql)).map(([name]) => `${name}`);
-  const recorded = await recordedRows(db, tables);
-  const sizes = await countRows(
-    db,
-    tables.filter((table) => candidates.has(table)),
-  );
-  const large = sizes.filter(([, rows]) => rows >= analyzedRowsMin);
-  if (kind === "named" && recorded.size === 0 && large.length === 0) return;
-  const others = tables.filter((table) => !candidates.has(table) && !table.startsWith("sqlite_"));
-  const small = [...sizes, ...(await countRows(db, others))].filter(([, rows]) => rows < analyzedRowsMin);
-  const changes = [
-    ...large.map(([table]) => [`ANALYZE main.${quotedName(table)}`]),
-    ...small.map(([table, rows]) => sizeUpdate(table, rows, recorded.get(foldCase(table)))),
-  ];
-  for (const some of batches(changes.filter((statements) => statements.length > 0)))
-    await db.execute([limitSql, ...(recorded.size === 0 ? [reloadSql] : []), ...some.flat(), reloadSql]);
+  const tables = kind === "named" ? [...candidates] : (await db.query(tablesSql)).map(([name]) => `${name}`);
+  if (tables.length === 0) return;
+  const recorded = await recordedRows(db);
+  for (let from = 0; from < tables.length; from += tablesPerRequest) {
+    const some = tables.slice(from, from + tablesPerRequest);
+    const counts = await db.query(some.map(countSql).join(" UNION ALL "));
+    const changes = counts.flatMap(([name, rows]) => {
+      const table = `${name}`;
+      if (Number(rows) < analyzedRowsMin)
+        return changesForSmall(table, Number(rows), recorded.get(foldCase(table)), kind);
+      return candidates.has(table) ? [`ANALYZE main.${quotedName(table)}`] : [];
+    });
+    const creation = kind === "default" && recorded.size === 0 ? [reloadSql] : [];
+    if (changes.length > 0) await db.execute([limitSql, ...creation, ...changes, reloadSql]);
+  }
 }
 
-function* batches<T>(items: readonly T[]): Generator<readonly T[]> {
-  for (let from = 0; from < items.length; from += tablesPerRequest) yield items.slice(from, from + tablesPerRequest);
-}
-
-/** Counts only as far as it takes to tell that a table is large. */
-async function countRows(db: OptimizedDatabase, tables: readonly string[]): Promise<(readonly [string, number])[]> {
-  const countSql = (table: string): string =>
-    `SELECT ${quotedText(table)} AS name, count(*) FROM (SELECT 1 FROM main.${quotedName(table)} LIMIT ${analyzedRowsMin})`;
-  const counts: Rows[] = [];
-  for (const some of batches(tables)) counts.push(await db.query(some.map(countSql).join(" UNION ALL ")));
-  return counts.flat().map(([table, rows]) => [`${table}`, Number(rows)]);
-}
+const countSql = (table: string): string =>
+  `SELECT ${quotedText(table)} AS name, count(*) FROM (SELECT 1 FROM main.${quotedName(table)} LIMIT ${analyzedRowsMin})`;
 
 /** Returns the size that each table has on record, by its name in lower case. */
-async function recordedRows(db: OptimizedDatabase, tables: readonly string[]): Promise<ReadonlyMap<unknown, number>> {
-  if (!tables.includes("sqlite_stat1")) return new Map();
+async function recordedRows(db: OptimizedDatabase): Promise<ReadonlyMap<unknown, number>> {
+  const found = await db.query("SELECT 1 FROM main.sqlite_schema WHERE name = 'sqlite_stat1'");
+  if (found.length === 0) return new Map();
   const sizes = await db.query(`SELECT lower(tbl), ${recordedSize} FROM main.sqlite_stat1 GROUP BY 1`);
   return new Map(sizes.map(([table, rows]) => [table, Number(rows)]));
 }
 
-/** Returns the statements that record a small table's size. They spare statistics that somebody has written since `recorded` was read. */
-function sizeUpdate(table: string, rows: number, recorded: number | undefined): readonly string[] {
+/** The statements spare statistics that somebody has written since `recorded` was read. */
+function changesForSmall(
+  table: string,
+  rows: number,
+  recorded: number | undefined,
+  kind: DatabaseKind,
+): readonly string[] {
   const size = Math.max(rows, recordedRowsMin);
   if (recorded !== undefined && rows <= recorded * outdatedFactor && recorded <= size * outdatedFactor) return [];
   const statistics = `main.sqlite_stat1 WHERE tbl = ${quotedText(table)} COLLATE NOCASE`;
-  const insert = `INSERT INTO main.sqlite_stat1 SELECT ${quotedText(table)}, NULL, '${size}' WHERE NOT EXISTS (SELECT 1 FROM ${statistics})`;
-  if (recorded === undefined) return [insert];
-  return [`DELETE FROM ${statistics} AND (SELECT ifnull(${recordedSize}, 0) FROM ${statistics}) = ${recorded}`, insert];
+  const deletion = `DELETE FROM ${statistics} AND (SELECT ifnull(${recordedSize}, 0) FROM ${statistics}) = ${recorded}`;
+  const insertion = `INSERT INTO main.sqlite_stat1 SELECT ${quotedText(table)}, NULL, '${size}' WHERE NOT EXISTS (SELECT 1 FROM ${statistics})`;
+  return [...(recorded === undefined ? [] : [deletion]), ...(kind === "default" ? [insertion] : [])];
 }

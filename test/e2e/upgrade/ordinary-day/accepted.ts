@@ -3,8 +3,8 @@ import type { AcceptedDifference } from "./comparison.ts";
 /** Deliberate differences from the last release. Keep each pattern narrow, so that it hides nothing else. */
 export const accepted: readonly AcceptedDifference[] = [
   {
-    pattern: /^dump of (?:shop-1|the default database) at night, sqlite_stat1: gained \d+ \(.*,NULL,'100'\)\)$/,
-    reason: "Small tables get row counts, in the default database and in a tenant with a large table.",
+    pattern: /^dump of the default database at night, sqlite_stat1: gained \d+ \(.*,NULL,'100'\)\)$/,
+    reason: "The small tables of the default database get row counts.",
   },
   {
     pattern: /^dump of the default database at night, sqlite_master: gained 1 \(ANALYZE "sqlite_master";\)$/,

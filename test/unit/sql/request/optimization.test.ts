@@ -52,6 +52,7 @@ describe("the statistics that a pass leaves", () => {
     return rows(connection, "SELECT concat_ws(' ', tbl, idx, stat) FROM sqlite_stat1 ORDER BY 1").join(", ");
   }
 
+  // The last two columns are the results in the default database and in a named one.
   test.each([
     ["an empty table", indexed, 0, "t 100", "none"],
     ["a tiny table", indexed, 1, "t 100", "none"],
@@ -59,21 +60,21 @@ describe("the statistics that a pass leaves", () => {
     ["a small table without an index", plain, 101, "t 101", "none"],
     ["a table without row IDs", "CREATE TABLE t(v PRIMARY KEY) WITHOUT ROWID", 500, "t 500", "none"],
     ["a large table", indexed, 10_000, "t i 10000 1", "same"],
-    ["a small table beside a large one", `${large}; ${indexed}`, 20, "big 10000, t 100", "same"],
-    ["a small table that 0.7.0 has left out", `${large}; ANALYZE; ${indexed}`, 20, "big 10000, t 100", "same"],
+    ["a small table beside a large one", `${large}; ${indexed}`, 20, "big 10000, t 100", "big 10000"],
+    ["a small table that 0.7.0 has left out", `${large}; ANALYZE; ${indexed}`, 20, "big 10000, t 100", "big 10000"],
     ["a table whose statistics were deleted", `${analyzed(5)}; DELETE FROM sqlite_stat1`, 5, "t 100", ""],
     ["an analyzed table", analyzed(5), 5, "t i 5 1", "same"],
     ["an analyzed table with a new index", `${analyzed(5)}; CREATE INDEX j ON t(-v)`, 5, "t i 5 1", "same"],
     ["an analyzed table that has grown tenfold", analyzed(5), 50, "t i 5 1", "same"],
-    ["an analyzed table that has grown further", analyzed(5), 51, "t 100", "same"],
+    ["an analyzed table that has grown further", analyzed(5), 51, "t 100", ""],
     ["an analyzed table that has shrunk tenfold", analyzed(5000), 500, "t i 5000 1", "same"],
-    ["an analyzed table that has shrunk further", analyzed(5000), 499, "t 499", "same"],
-    ["a large table that was emptied", analyzed(20_000), 0, "t 100", "same"],
+    ["an analyzed table that has shrunk further", analyzed(5000), 499, "t 499", ""],
+    ["a large table that was emptied", analyzed(20_000), 0, "t 100", ""],
     ["an empty table with a count", counted(100), 0, "t 100", "same"],
     ["a counted table that has grown tenfold", counted(100), 1000, "t 100", "same"],
-    ["a counted table that has grown further", counted(100), 1001, "t 1001", "same"],
+    ["a counted table that has grown further", counted(100), 1001, "t 1001", ""],
     ["a counted table that has become large", counted(9000), 10_000, "t i 10000 1", "same"],
-    ["a counted table that was emptied", counted(9000), 0, "t 100", "same"],
+    ["a counted table that was nearly emptied", counted(9000), 1, "t 100", ""],
     ["a table with a user's count in another case", counted(7, "T"), 7, "T 7", "same"],
   ])("%s", async (_title, schema, count, inDefault, inNamed) => {
     const expected = { default: inDefault, named: inNamed === "same" ? inDefault : inNamed };
