@@ -6,7 +6,7 @@ import { prefixedBuiltins } from "../../scripts/build/prefixed-builtins.ts";
 import { sqliteWasm } from "../../scripts/build/sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "../..");
-const wasm = join(root, "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm");
+const wasm = "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm";
 
 export const nodeBundleOptions = {
   bundle: true,
@@ -33,6 +33,6 @@ export async function bundleProgram(checkout: string, runtime: "node" | "deno", 
     external: [...nativeAddOns, ...(existsSync(join(checkout, "dist/console")) ? [] : ["*/dist/console/files.js"])],
   });
   // The package of this checkout has SQLite with the watchdog's checks, which earlier releases don't know.
-  writeFileSync(join(dir, "quolite.wasm"), checkout === root ? sqliteWasm() : readFileSync(wasm));
+  writeFileSync(join(dir, "quolite.wasm"), checkout === root ? sqliteWasm() : readFileSync(join(checkout, wasm)));
   return join(outdir, "main.js");
 }

@@ -1,6 +1,6 @@
 /** Source of earlier releases, as this repository's history has it. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, type TestContext } from "vitest";
@@ -43,9 +43,20 @@ async function checkOut(commit: string, dir: string): Promise<string | null> {
   if (archive.status !== 0) return `this clone has no commit ${commit}: ${archive.error ?? archive.stderr}`;
   const tar = spawnSync("tar", ["-x", "-C", dir], { input: archive.stdout });
   if (tar.status !== 0) throw new Error(`tar: ${tar.error ?? tar.stderr}`);
-  // Releases share this checkout's packages, so package.json keeps "read-excel-file", which only 0.1.0 imports.
-  symlinkSync(join(root, "node_modules"), join(dir, "node_modules"));
+  linkPackages(join(dir, "node_modules"));
   const program = await bundleProgram(dir, "node", join(dir, "bundle"));
   writeFileSync(join(dir, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);
   return null;
+}
+
+/**
+ * Releases share this checkout's packages, so package.json keeps "read-excel-file", which only 0.1.0 imports. But they get their own
+ * SQLite, because they depend on the details of its build.
+ */
+function linkPackages(dir: string): void {
+  const modules = join(root, "node_modules");
+  const scope = "@sqlite.org";
+  mkdirSync(join(dir, scope), { recursive: true });
+  symlinkSync(join(modules, "earlier-sqlite-wasm"), join(dir, scope, "sqlite-wasm"));
+  for (const name of readdirSync(modules)) if (name !== scope) symlinkSync(join(modules, name), join(dir, name));
 }
