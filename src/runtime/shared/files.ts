@@ -93,11 +93,17 @@ export class PosixFiles implements Files {
   }
 
   makeDir(path: string): void {
-    if (unlessMissing(false, () => this.#fs.statSync(path).isDirectory())) return;
+    const isThere = (): boolean => unlessMissing(false, () => this.#fs.statSync(path).isDirectory());
+    if (isThere()) return;
     const parent = dirname(path);
     // With the option `recursive`, Node's call never returns in a directory that accepts no children, such as /proc.
     if (parent !== path && !this.exists(parent)) this.makeDir(parent);
-    attempt(() => this.#fs.mkdirSync(path, privateDirMode));
+    try {
+      this.#fs.mkdirSync(path, privateDirMode);
+    } catch (error) {
+      // Another process may have created it meanwhile, and may not have synced the parent yet.
+      if (codeOf(error) !== "EEXIST" || !isThere()) throw fileError(error);
+    }
     this.syncDir(parent);
   }
 

@@ -5,7 +5,9 @@ import { DatabaseSync } from "node:sqlite";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parse } from "yaml";
+import { runRestore } from "../../../src/core/cli/restore/mod.ts";
 import { txid } from "../../../src/core/storage/ltx/mod.ts";
+import { ports } from "../../../src/runtime/node/ports.ts";
 import { eventually, idleCluster, numberOf, threeNodes } from "../../support/cluster-fixture.ts";
 import { ltxFiles, replicas, writeLtx } from "../../support/ltx-fixtures.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
@@ -131,6 +133,29 @@ test("quolite restore -if-db-not-exists leaves an existing file alone, without o
   });
   expect(readFileSync(output, "utf8")).toBe("mine");
 });
+
+test.each(["before", "during"])(
+  "quolite restore -if-db-not-exists skips a file that another one creates %s the download",
+  async (when) => {
+    const output = join(workspace(), "out.db");
+    const outputs = await ports.loadOutputs();
+    const overtake = (now: string): void => (now === when ? writeFileSync(output, "theirs") : undefined);
+    const replaceDatabase: typeof outputs.replaceDatabase = (path) => {
+      overtake("during");
+      return outputs.replaceDatabase(path);
+    };
+    const loadOutputs = async (): Promise<typeof outputs> => {
+      overtake("before");
+      return { ...outputs, replaceDatabase };
+    };
+    const system = { ...ports.process, onSignal: vi.fn(), writeOut: vi.fn(), writeError: vi.fn() };
+    expect(await runRestore({ ...ports, loadOutputs, process: system }, ["-if-db-not-exists", "-o", output, url])).toBe(
+      0,
+    );
+    expect(system.writeOut).toHaveBeenCalledWith("database already exists, skipping\n");
+    expect(readFileSync(output, "utf8")).toBe("theirs");
+  },
+);
 
 test("quolite restore -if-replica-exists ignores a missing replica, but fails on an unusable one", () => {
   const tempDir = workspace();

@@ -1,7 +1,8 @@
 import { strict as assert } from "node:assert";
-import { statSync } from "node:fs";
+import fs, { statSync } from "node:fs";
 import { join } from "node:path";
 import { FileError, type FileHandle, type Files } from "../../../src/core/ports/mod.ts";
+import { PosixFiles } from "../../../src/runtime/shared/mod.ts";
 import type { Cases } from "./verdicts.ts";
 
 const pattern = (length: number, seed: number): Uint8Array =>
@@ -149,6 +150,19 @@ export const filesCases = (files: Files, dir: string): Cases => ({
     failsWith("ENOENT", () => files.syncDir(join(tempDir, "none")));
     failsWith("EEXIST", () => files.makeDir(join(tempDir, "c")));
     if (files.exists("/proc/self")) failsWith("ENOENT", () => files.makeDir("/proc/none/deep"));
+  },
+  "makeDir accepts directories that another process creates at the same moment, but not files": () => {
+    const overtakenBy = (create: (path: fs.PathLike) => void): Files =>
+      new PosixFiles({
+        ...fs,
+        mkdirSync(path) {
+          create(path);
+          return void fs.mkdirSync(path);
+        },
+      });
+    overtakenBy(fs.mkdirSync).makeDir(join(dir, "common", "parent"));
+    assert.ok(statSync(join(dir, "common", "parent")).isDirectory());
+    failsWith("EEXIST", () => overtakenBy((path) => fs.writeFileSync(path, "")).makeDir(join(dir, "taken")));
   },
   "new files and directories are owner-only": () => {
     const tempDir = join(dir, "private");

@@ -1,4 +1,4 @@
-import { isBytes, parentOf } from "../../base/mod.ts";
+import { codeOf, isBytes, parentOf } from "../../base/mod.ts";
 import { type AsyncFile, AsyncFiles, FileError, unlessAborted } from "../../ports/mod.ts";
 import type {
   ByteRange,
@@ -57,16 +57,13 @@ export class FileStore implements ObjectStore {
   }
 
   async get(key: string, range: ByteRange | null, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null> {
-    const { path } = this.#place(key);
-    const files = this.#until(signal);
-    if (!(await files.call("exists", path))) return null;
-    return streamOf(await files.open(path, "read"), range ?? { from: 0, to: null }, signal);
+    const file = await openUnlessMissing(this.#until(signal), this.#place(key).path);
+    return file && streamOf(file, range ?? { from: 0, to: null }, signal);
   }
 
   async head(key: string, signal: AbortSignal): Promise<ObjectHead | null> {
-    const files = this.#until(signal);
-    const isThere = await files.call("exists", this.#place(key).path);
-    return isThere ? { ...(await this.#describe(files, key)), metadata: new Map() } : null;
+    const info = await this.#describe(this.#until(signal), key);
+    return info && { ...info, metadata: new Map() };
   }
 
   async *list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
@@ -74,8 +71,9 @@ export class FileStore implements ObjectStore {
     const dir = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     for (const name of await files.call("list", parentOf(`${this.#root}/${dir}`))) {
       const key = `${dir}${name}`;
-      if (key.startsWith(prefix) && !isScratch(name) && (after === null || key > after))
-        yield await this.#describe(files, key);
+      const isWanted = key.startsWith(prefix) && !isScratch(name) && (after === null || key > after);
+      const info = isWanted ? await this.#describe(files, key) : null;
+      if (info !== null) yield info;
     }
   }
 
@@ -98,12 +96,15 @@ export class FileStore implements ObjectStore {
     return { dir: parentOf(path), path };
   }
 
-  async #describe(files: AsyncFiles, key: string): Promise<ObjectInfo> {
+  async #describe(files: AsyncFiles, key: string): Promise<ObjectInfo | null> {
     const { path } = this.#place(key);
-    const file = await files.open(path, "read");
+    const file = await openUnlessMissing(files, path);
+    if (file === null) return null;
     const sizeBytes = await file.call("sizeBytes");
     await file.call("close");
-    return { key, sizeBytes, modifiedMs: Math.floor(await files.call("modifiedMs", path)) };
+    const modifiedMs = Math.floor(await files.call("modifiedMs", path));
+    // A file that has just been removed has the time 0.
+    return modifiedMs === 0 && !(await files.call("exists", path)) ? null : { key, sizeBytes, modifiedMs };
   }
 
   async #removeScratch(files: AsyncFiles, dir: string): Promise<void> {
@@ -115,6 +116,13 @@ export class FileStore implements ObjectStore {
     }
   }
 }
+
+/** The leader may remove an object at any moment, while another node or a restore reads the directory. */
+const openUnlessMissing = (files: AsyncFiles, path: string): Promise<AsyncFile | null> =>
+  files.open(path, "read").catch((error: unknown) => {
+    if (codeOf(error) === "ENOENT") return null;
+    throw error;
+  });
 
 /** Returns false if `path` exists. Without hard links, a writer in another process can come between the check and the rename. */
 async function nameIfAbsent(files: AsyncFiles, scratch: string, path: string): Promise<boolean> {

@@ -33,7 +33,10 @@ interface OutputFile {
   readonly path: string;
   /** Whether a database of this name may be replaced. */
   readonly replaces: boolean;
+  readonly skipsExisting: boolean;
 }
+
+const skipped = done("database already exists, skipping\n");
 
 /** Returns an error if the directory of a new file is missing, or null. */
 function missingDir(files: Files, path: string): string | null {
@@ -41,10 +44,11 @@ function missingDir(files: Files, path: string): string | null {
   return files.exists(dir) ? null : `there is no directory ${dir}`;
 }
 
-/** Returns an error if a file is in the way of a new database, or null. */
-function takenBy(files: Files, path: string): string | null {
+/** Returns the command's outcome if a file is in the way of a new database, or null. Another restore may create one at any time. */
+function obstacle(files: Files, { path, replaces, skipsExisting }: Omit<OutputFile, "draft">): Outcome<string> | null {
   const ending = ["", ...databaseCompanions].find((one) => files.exists(`${path}${one}`));
-  return ending === undefined ? null : `${path}${ending} exists; -force replaces it`;
+  if (ending === "" && skipsExisting) return skipped;
+  return ending === undefined || replaces ? null : failed(`${path}${ending} exists; -force replaces it`);
 }
 
 /** Returns an error if the file is a running node's database, or null. */
@@ -88,8 +92,7 @@ async function carryOut(
   { url, target, output, replaces, database, identityFiles, verifies, skipsExisting, allowsNoReplica }: RestoreCommand,
 ): Promise<Outcome<string>> {
   const { process: system } = ports;
-  if (skipsExisting && output !== null && ports.files.exists(output))
-    return done("database already exists, skipping\n");
+  if (skipsExisting && output !== null && ports.files.exists(output)) return skipped;
   const sources = storeSources(ports, blockingFiles(ports.files));
   const stopping = new AbortController();
   system.onSignal(() => stopping.abort(new Error("interrupted")));
@@ -104,13 +107,15 @@ async function carryOut(
   const fault =
     fileNameError(path, system.os) ??
     missingDir(ports.files, path) ??
-    (replaces ? await usedByNode(ports, path) : takenBy(ports.files, path));
-  if (fault !== null) return failed(fault);
+    (replaces ? await usedByNode(ports, path) : null);
+  const file = { path, replaces, skipsExisting };
+  const outcome = fault === null ? obstacle(ports.files, file) : failed(fault);
+  if (outcome !== null) return outcome;
   const draft = outputs.replaceDatabase(path);
   let whole: Parameters<typeof restoreInto>[1] = null;
   try {
     if (database !== undefined) whole = { database, file: outputs.scratch(path) };
-    const restored = await restoreInto({ draft, path, replaces }, whole, reader, target, ports);
+    const restored = await restoreInto({ ...file, draft }, whole, reader, target, ports);
     // A replica that is damaged, or of an older format, fails with another error.
     if (allowsNoReplica && !restored.ok && restored.error === noFilesError) return done("no matching backups found\n");
     return restored.ok ? restored : failed(`${place.value.name}: ${restored.error}`);
@@ -162,8 +167,8 @@ function finish(
   { pageSize, pageCount }: VerifiedFile,
   { files, process: system }: Pick<RuntimePorts, "files" | "process">,
 ): Outcome<string> {
-  const fault = output.replaces ? null : takenBy(files, output.path);
-  if (fault !== null) return failed(fault);
+  const outcome = obstacle(files, output);
+  if (outcome !== null) return outcome;
   output.draft.finish();
   if (warning !== undefined) system.writeError(`warning: ${warning}\n`);
   if (output.draft.isStdout) return done("");

@@ -37,3 +37,25 @@ test("reading a directory's clock syncs nothing, unlike storing a file", async (
   await replica.setPresence("one", "running", signal);
   expect(syncs).toEqual(["dataSync", "syncDir"]);
 });
+
+test.each(["open", "modifiedMs"])(
+  "an object that is removed just before the call %s counts as missing",
+  async (name) => {
+    const disk = new FaultyFiles();
+    const blocking = blockingFiles(disk);
+    const { signal } = new AbortController();
+    const overtaken = async (): Promise<FileStore> => {
+      await new FileStore(blocking, { clock, entropy }, "/backups").put("key", Uint8Array.of(1), {}, signal);
+      const files = new AsyncFiles((call) => {
+        if (call.name === name) disk.remove("/backups/key");
+        return blocking.run(call);
+      });
+      return new FileStore(files, { clock, entropy }, "/backups");
+    };
+    expect(await (await overtaken()).head("key", signal)).toBeNull();
+    expect(await (await overtaken()).list("", null, signal)[Symbol.asyncIterator]().next()).toMatchObject({
+      done: true,
+    });
+    if (name === "open") expect(await (await overtaken()).get("key", null, signal)).toBeNull();
+  },
+);
