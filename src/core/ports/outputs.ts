@@ -5,8 +5,8 @@ export interface Output {
   /** Whether it is the standard output, where a message would end up among the data. */
   readonly isStdout: boolean;
   append(bytes: Uint8Array): void;
-  /** Puts the complete contents in place, durably. */
-  finish(): void;
+  /** Puts the complete contents in place, durably. A replacement that `isDatabase` also discards the old file's companions. */
+  finish(isDatabase?: boolean): void;
   /** Discards an unfinished replacement. */
   close(): void;
 }
@@ -23,9 +23,9 @@ export const databaseCompanions = ["-wal", "-shm", "-journal"] as const;
 export interface Outputs {
   /** Empties a file at once, so that it can be read while it grows. */
   overwrite(path: string): Output;
-  /** Leaves a file as it is until `finish`. */
+  /** Leaves a file as it is until `finish`, and then writes into it, so that it stays the same file. */
   replace(path: string): Output;
-  /** Like `replace`, but also removes the old database's companions, replaces a read-only file or a symbolic link itself, and leaves other hard links alone. */
+  /** Puts a new file in a database's place, even if that is read-only or a symbolic link. Other hard links and open readers keep the old one. */
   replaceDatabase(path: string): DatabaseOutput;
   /** Creates a private temporary file where the replacement of `path` is built. */
   scratch(path: string): Pick<DatabaseOutput, "handle" | "close">;

@@ -1,7 +1,9 @@
 /**
  * The port `Outputs`. A download may break off, so it goes to a draft, and the user's file is touched only once the draft is complete and
- * synced. The draft is then renamed, which is atomic. Where a rename is impossible (a read-only directory, a mount point) or would lose
- * something (hard links, the owner), the draft is copied into the file instead, and is kept if that copy fails halfway.
+ * synced. The draft is then copied into an existing file, because a rename would lose its ACL and hard links, and a program that holds it
+ * open would read nothing. The copy blocks, so Ctrl-C takes effect only after it. If it fails, the draft is kept.
+ *
+ * A new file comes from a rename. So does a restored database wherever possible, because an application may still be using the old one.
  */
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -29,7 +31,7 @@ const nameCharsMax = 50;
 /** How a system refuses an operation, as opposed to failing at it. */
 const refusals = ["EACCES", "EPERM", "EROFS", "EBUSY", "EXDEV", "EINVAL", "ENOTSUP", "ENOSYS"];
 const absences = ["ENOENT", "ENAMETOOLONG"];
-/** Such a path stands for a file that is already open, whose holder would not see a replacement. */
+/** Such a path stands for a file that is already open, and may have no directory. */
 const descriptorPath = /^\/(?:dev|proc\/[^/]+)\/fd\/\d+$/;
 
 /** Returns null if the call fails with one of these codes. */
@@ -42,7 +44,6 @@ function unless<T>(codes: readonly string[], call: () => T): T | null {
   }
 }
 
-const isAllowed = (call: () => void): boolean => unless(refusals, call) !== null;
 const entryAt = (path: string): fs.Stats | null => unless(absences, () => fs.lstatSync(path));
 
 function targetOf(path: string): string {
@@ -162,6 +163,35 @@ function createDraft(
   return create(tmpdir(), false);
 }
 
+/** Gives a draft an old file's owner and mode, as far as that is allowed. */
+function takeIdentity(path: string, { uid, gid, mode }: fs.Stats): void {
+  // Descriptors keep another user of the directory from redirecting these calls with a link.
+  const draft = attempt(() => fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_NOFOLLOW));
+  try {
+    unless(refusals, () => fs.fchownSync(draft, uid, gid));
+    unless(refusals, () => fs.fchmodSync(draft, mode & 0o777));
+  } finally {
+    fs.closeSync(draft);
+  }
+}
+
+/**
+ * SQLite would apply an old WAL or journal to the new contents. Emptying them works in a read-only directory too, and keeps a connection
+ * that is still open from applying them when it closes. The index `-shm` is harmless without them, and may be mapped into memory.
+ */
+function discardCompanions(files: Files, path: string): void {
+  for (const ending of databaseCompanions) {
+    const stats = entryAt(path + ending);
+    if (!stats?.isFile()) continue;
+    const isHarmless =
+      ending === "-shm" || stats.size === 0 || unless([...refusals, "ENOENT"], () => empty(path + ending)) !== null;
+    unless(isHarmless ? refusals : [], () => files.remove(path + ending));
+  }
+}
+
+const empty = (path: string): void =>
+  fs.closeSync(fs.openSync(path, fs.constants.O_WRONLY | fs.constants.O_TRUNC | fs.constants.O_NOFOLLOW));
+
 class Draft implements DatabaseOutput {
   readonly isStdout: boolean;
   readonly handle: FileHandle;
@@ -171,8 +201,8 @@ class Draft implements DatabaseOutput {
   readonly #path: string;
   readonly #isBeside: boolean;
   readonly #cancelCleanUp: (() => void) | null;
-  /** Whether the destination is partly overwritten. */
-  #isOnlyCopy = false;
+  /** How far the copy into the destination has come. The draft outlives one that has failed. */
+  #copying: "no" | "appending" | "overwriting" = "no";
 
   constructor(files: Files, destination: Destination, kind: DraftKind) {
     const { path, isBeside } = createDraft(destination, kind);
@@ -191,9 +221,10 @@ class Draft implements DatabaseOutput {
     this.handle.writeAt(bytes, this.handle.sizeBytes());
   }
 
-  finish(): void {
+  finish(isDatabase = false): void {
     if (this.#destination.isStream) this.#copyToStream();
-    else this.#replaceFile();
+    else if (this.#kind === "database") this.#replaceDatabase();
+    else this.#fillFile(isDatabase);
   }
 
   close(): void {
@@ -203,84 +234,91 @@ class Draft implements DatabaseOutput {
   }
 
   #discard(): void {
-    if (!this.#isOnlyCopy) this.#files.remove(this.#path);
+    if (this.#copying === "no") this.#files.remove(this.#path);
+  }
+
+  #fillFile(isDatabase: boolean): void {
+    const { path } = this.#destination;
+    const prepare = (): void => (isDatabase ? discardCompanions(this.#files, path) : undefined);
+    this.handle.dataSync();
+    // The file may have appeared or vanished during the download.
+    if (this.#files.exists(path) || !this.#isBeside) this.#copyInPlace(prepare);
+    else {
+      prepare();
+      this.#files.rename(this.#path, path);
+    }
+    this.#syncDir();
   }
 
   /**
    * Moves an old database's WAL and journal aside first, because SQLite would apply them to the new file. After a failure they are moved
    * back, because the old database is incomplete without them.
    */
-  #replaceFile(): void {
+  #replaceDatabase(): void {
     const files = this.#files;
-    const { path } = this.#destination;
+    const { path, stats } = this.#destination;
     const aside = `${dirname(path)}/${basename(this.#path)}`;
-    const companions = this.#kind === "database" ? databaseCompanions.filter((ending) => entryAt(path + ending)) : [];
-    const mayRename = this.#isBeside && this.#takeIdentity();
+    if (this.#isBeside && stats !== null && !isWindows) takeIdentity(this.#path, stats);
     this.handle.dataSync();
     const moved: string[] = [];
     try {
-      for (const ending of companions) {
+      for (const ending of databaseCompanions.filter((one) => entryAt(path + one))) {
         files.rename(path + ending, aside + ending);
         moved.push(ending);
       }
-      if (!mayRename || !this.#rename()) this.#copyInPlace();
+      // On Windows, a refusal means that a program has the database open.
+      const tolerated = stats === null || isWindows ? [] : refusals;
+      if (!this.#isBeside || unless(tolerated, () => files.rename(this.#path, path)) === null) this.#copyInPlace();
     } catch (error) {
-      if (this.#isOnlyCopy)
-        throw new FileError(
-          codeOf(error),
-          `${messageOf(error)}; ${path} is incomplete, but ${this.#path} has the whole download`,
-        );
-      for (const ending of moved) files.rename(aside + ending, path + ending);
+      if (this.#copying !== "overwriting") for (const ending of moved) files.rename(aside + ending, path + ending);
       throw error;
     }
-    // A directory that the user may not list can't be synced.
-    if (this.#isBeside) unless(refusals, () => files.syncDir(dirname(path)));
+    this.#syncDir();
     for (const ending of moved) files.remove(aside + ending);
   }
 
-  /** Gives the draft the old file's owner and mode. Returns whether the draft may take its place. */
-  #takeIdentity(): boolean {
-    const { stats } = this.#destination;
-    if (stats === null) return true;
-    // Descriptors keep another user of the directory from redirecting these calls with a link.
-    const draft = attempt(() => fs.openSync(this.#path, fs.constants.O_RDWR | fs.constants.O_NOFOLLOW));
+  /** A directory that the user may not list can't be synced. */
+  #syncDir(): void {
+    unless(refusals, () => this.#files.syncDir(dirname(this.#path)));
+  }
+
+  #copyInPlace(beforeOverwriting?: () => void): void {
+    const { path } = this.#destination;
+    let file: FileHandle | undefined;
+    this.#copying = "appending";
     try {
-      const hasOwner = isWindows || isAllowed(() => fs.fchownSync(draft, stats.uid, stats.gid));
-      const hasMode = isWindows || isAllowed(() => fs.fchmodSync(draft, stats.mode & 0o777));
-      return this.#kind === "database" || (hasOwner && hasMode && stats.nlink <= 1);
+      // After a power loss, the draft may be the only whole copy.
+      this.#syncDir();
+      file = this.#files.open(path, "write");
+      this.#overwrite(file, beforeOverwriting);
+      this.#copying = "no";
+    } catch (error) {
+      const state = this.#copying === "appending" ? "unchanged" : "incomplete";
+      throw new FileError(
+        codeOf(error),
+        `${messageOf(error)}; ${path} is ${state}, but ${this.#path} has the whole download`,
+      );
     } finally {
-      fs.closeSync(draft);
+      file?.close();
     }
   }
 
-  /** Returns false if the file has to be overwritten instead. On Windows, a refusal means that a program has the database open. */
-  #rename(): boolean {
-    const { path, stats } = this.#destination;
-    const mayCopy = stats !== null && !(isWindows && this.#kind === "database");
-    return unless(mayCopy ? refusals : [], () => this.#files.rename(this.#path, path)) !== null;
-  }
-
-  #copyInPlace(): void {
-    const file = this.#files.open(this.#destination.path, "write");
+  #overwrite(file: FileHandle, beforeOverwriting?: () => void): void {
     const write = (bytes: Uint8Array, position: number): void => file.writeAt(bytes, position);
+    const oldBytes = file.sizeBytes();
+    const newBytes = this.handle.sizeBytes();
     try {
-      const oldBytes = file.sizeBytes();
-      const newBytes = this.handle.sizeBytes();
-      try {
-        // The file grows first, so that a full disk shows while the old contents are still whole.
-        this.#copy(oldBytes, newBytes, write);
-      } catch (error) {
-        file.truncate(oldBytes);
-        throw error;
-      }
-      this.#isOnlyCopy = true;
-      this.#copy(0, Math.min(oldBytes, newBytes), write);
-      file.truncate(newBytes);
-      file.dataSync();
-      this.#isOnlyCopy = false;
-    } finally {
-      file.close();
+      // The file grows first, so that a full disk shows while the old contents are still whole.
+      this.#copy(oldBytes, newBytes, write);
+      beforeOverwriting?.();
+    } catch (error) {
+      file.truncate(oldBytes);
+      throw error;
     }
+    this.#copying = "overwriting";
+    this.#copy(0, Math.min(oldBytes, newBytes), write);
+    file.truncate(newBytes);
+    file.dataSync();
   }
 
   #copyToStream(): void {
@@ -306,7 +344,7 @@ export const outputsOf = (files: Files): Outputs => ({
     const destination = destinationOf(path);
     if (destination.isStream) return new DirectOutput(destination);
     if (destination.stats === null) return new Draft(files, destination, "file");
-    // A rename would ignore that the file is read-only.
+    // A read-only file is refused before the download.
     files.open(path, "write").close();
     // In a container, the file may be the only writable place.
     return (

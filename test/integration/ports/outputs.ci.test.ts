@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { saveText } from "../../../src/core/cli/shell/shell-files.ts";
+import { saveBody, saveText } from "../../../src/core/cli/shell/shell-files.ts";
 import { FileError } from "../../../src/core/ports/mod.ts";
 import { files, PosixFiles } from "../../../src/runtime/shared/files.ts";
 import { outputsOf } from "../../../src/runtime/shared/outputs.ts";
@@ -53,12 +53,17 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
     expect(fs.readdirSync(dir)).toHaveLength(1);
   });
 
-  test("the contents are synced before the rename, and the directory after it", () => {
-    const { path } = oldFile();
+  test("the draft is synced before the old file changes, and the new contents before the draft is removed", () => {
+    const { dir, path } = oldFile();
     const seen: string[] = [];
-    const note = (): void => void seen.push(textOf(path));
-    saveText(outputsOf(new PosixFiles({ ...fs, fdatasyncSync: note, fsyncSync: note }))[how](path), "new");
-    expect(seen).toEqual(["old", "new"]);
+    const note = (what: string) => (): void =>
+      void seen.push(`${what}: ${textOf(path)} of ${fs.readdirSync(dir).length}`);
+    saveText(
+      outputsOf(new PosixFiles({ ...fs, fdatasyncSync: note("file"), fsyncSync: note("dir") }))[how](path),
+      "new",
+    );
+    const copied = ["dir: old of 2", "file: new of 2", "dir: new of 2"];
+    expect(seen).toEqual(["file: old of 2", ...(how === "replace" ? copied : ["dir: new of 1"])]);
   });
 
   test("other hard links get a download, but not a restored database", () => {
@@ -85,6 +90,89 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
     const broken = outputsOf(new PosixFiles({ ...mounted, ftruncateSync: failing("EIO") }));
     expect(() => saveText(broken[how](path), "new")).toThrow("has the whole download");
     expect(fs.readdirSync(dir).map((name) => textOf(join(dir, name)))).toContain("new");
+  });
+});
+
+describe.skipIf(process.platform === "win32")("a download into an existing file", () => {
+  const contentsOf = (dir: string): Record<string, string> =>
+    Object.fromEntries(fs.readdirSync(dir).map((name) => [name.replace(/\.\w{8}\./, "."), textOf(join(dir, name))]));
+
+  test.each([
+    ["empty", ""],
+    ["shorter", "o"],
+    ["equally long", "old"],
+    ["longer", "old".repeat(200_000)],
+  ])("a program that holds the %s file open reads the download", (_, old) => {
+    const { dir, path } = oldFile();
+    fs.writeFileSync(path, old);
+    const held = fs.openSync(path, "r");
+    onTestFinished(() => fs.closeSync(held));
+    saveText(outputs.replace(path), "new");
+    expect([fs.readFileSync(held, "utf8"), contentsOf(dir)]).toEqual(["new", { file: "new" }]);
+  });
+
+  test("a file that is removed during the download is created anew", () => {
+    const { dir, path } = oldFile();
+    const output = outputs.replace(path);
+    fs.rmSync(path);
+    saveText(output, "new");
+    expect(contentsOf(dir)).toEqual({ file: "new" });
+  });
+
+  test.each([
+    ["grows", 3, "unchanged", "old"],
+    ["is overwritten", 0, "incomplete", "older"],
+  ])("a write that fails while the file %s keeps the draft and names it", (_, failingPosition, state, left) => {
+    const { dir, path } = oldFile();
+    const { ino } = fs.statSync(path);
+    const writeSync = (
+      descriptor: number,
+      bytes: Uint8Array,
+      offset: number,
+      length: number,
+      position: number,
+    ): number =>
+      fs.fstatSync(descriptor).ino === ino && position === failingPosition
+        ? failing("ENOSPC")()
+        : fs.writeSync(descriptor, bytes, offset, length, position);
+    const output = outputsOf(new PosixFiles({ ...fs, writeSync: writeSync as typeof fs.writeSync })).replace(path);
+    const draft = join(dir, fs.readdirSync(dir).find((name) => name !== "file") ?? "");
+    expect(() => saveText(output, "newer")).toThrow(`${path} is ${state}, but ${draft} has the whole download`);
+    expect(contentsOf(dir)).toEqual({ file: left, "file.tmp": "newer" });
+  });
+
+  const companions = { "file-wal": "stale", "file-shm": "stale", "file-journal": "stale" };
+  test.each([
+    ["a database discards", "SQLite format 3\0".padEnd(512, "\0"), {}],
+    ["a dump keeps", "BEGIN TRANSACTION; COMMIT;", companions],
+  ])("%s the files that SQLite would take for its WAL and journal", async (_, text, kept) => {
+    const { dir, path } = oldFile();
+    for (const [name, stale] of Object.entries(companions)) fs.writeFileSync(join(dir, name), stale);
+    await saveBody(outputs.replace(path), {
+      status: 200,
+      statusText: "",
+      headers: new Map(),
+      body: new Blob([text]).stream(),
+    });
+    expect(contentsOf(dir)).toEqual({ file: text, ...kept });
+  });
+
+  test("Ctrl-C during the copy ends the process only when the file is whole", () => {
+    const { dir, path } = oldFile();
+    for (const own of [dir, path]) fs.chmodSync(own, 0o777);
+    const interrupted = `const readAt = output.handle.readAt.bind(output.handle);
+      output.handle.readAt = (...given) => (process.kill(process.pid, "SIGINT"), readAt(...given));
+      output.finish(); output.close(); setTimeout(() => {}, 20_000)`;
+    expect([inProcess(path, interrupted).signal, contentsOf(dir)]).toEqual(["SIGINT", { file: "new" }]);
+  });
+
+  test("a stale WAL in a read-only directory is emptied", () => {
+    const { dir, path } = oldFile();
+    fs.writeFileSync(`${path}-wal`, "stale");
+    for (const own of [path, `${path}-wal`]) fs.chmodSync(own, 0o666);
+    fs.chmodSync(dir, 0o555);
+    expect(inProcess(path, "output.finish(true); output.close()").stderr).toBe("");
+    expect(contentsOf(dir)).toEqual({ file: "new", "file-wal": "" });
   });
 });
 

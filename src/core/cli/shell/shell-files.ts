@@ -61,7 +61,7 @@ export async function saveBody(output: Output, { body }: HttpClientResponse): Pr
     }
     if (isCutOff(head, tail, sizeBytes))
       throw new FileError("EIO", `the download broke off after ${sizeBytes} bytes; try again`);
-    output.finish();
+    output.finish(isSqlite(head));
   } finally {
     output.close();
   }
