@@ -106,7 +106,7 @@ export class IssuerKeys {
 
 function download({ httpClient, timers }: IssuerPorts, url: string): Promise<Outcome<string>> {
   const headers = { Accept: "application/jwk-set+json, application/json", "User-Agent": "quolite" };
-  const request = { method: "GET", url, headers, body: null, tls: null, usesProxy: !loopbackUrl.test(url) };
+  const request = { method: "GET", url, headers, body: null, tls: null, usesProxy: true };
   return withTimeLimit(timers, fetchMsMax, async (signal) => {
     const response = await httpClient.request(request, signal);
     const text = new TextDecoder().decode(await readResponse(response, keySetBytesMax));

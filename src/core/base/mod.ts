@@ -52,6 +52,7 @@ export {
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
 export { type LogFields, logFields, logLine, logPhrase, logQuoted, logWord, withoutSecrets } from "./log-text.ts";
+export { isLoopbackUrl } from "./loopback-url.ts";
 export { type MemoryPlan, type MemorySizes, memoryShare, memorySizes, planMemory } from "./memory-plan.ts";
 export { nearest } from "./nearest.ts";
 export { isOutboundAddress, outboundAddress } from "./outbound-address.ts";

@@ -28,7 +28,7 @@ export interface HttpClientRequest {
    * use renewed certificates, pass a new object.
    */
   readonly tls: ClientTls | null;
-  /** Whether to obey `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` of the environment. */
+  /** Whether to obey `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` of the environment. Loopback is always reached directly. */
   readonly usesProxy: boolean;
   /** Called with the size of each piece of the body as it is handed to the system, and with 0 once the system has accepted the last. */
   readonly sent?: (bytes: number) => void;

@@ -255,6 +255,10 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     await opened(dialVia(tunnel));
     assert.match(heads.join(), new RegExp(`^CONNECT 127.0.0.1:${server.port} .*Basic ${btoa("ada:secret")}`, "s"));
     await endsWith(dialVia(tunnel, { authorities: pem("other-authority") }), /^tls: .*-hub-ca-cert$/);
+    process.env.HTTPS_PROXY = tunnel;
+    heads.length = 0;
+    await opened(dial(ports, url));
+    assert.equal(heads.length, 1, "a proxy without a scheme is used");
     const denying = await serveTcp((socket) => socket.end("HTTP/1.1 407 Who\r\n\r\n"));
     await endsWith(dialVia(denying), /^dial tcp (?!.*secret).*407/);
     const reached = Promise.withResolvers<Socket>();

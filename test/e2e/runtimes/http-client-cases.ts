@@ -345,25 +345,27 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       const noPair = tlsOf({ cert: pem("node"), key: pem("renewed-key") });
       await assertFault(ask(mutual, { tls: noPair }), "tls", "tls: private key does not match public key");
     },
-    "the HTTP client honours HTTP_PROXY, HTTPS_PROXY and NO_PROXY": async () => {
+    "the HTTP client honours HTTP_PROXY, HTTPS_PROXY and NO_PROXY, and uses no proxy for loopback": async () => {
       const proxy = `http://ada:secret@127.0.0.1:${ports.proxy}`;
-      const environment = { HTTP_PROXY: proxy, HTTPS_PROXY: proxy, NO_PROXY: "localhost" };
+      const environment = { HTTP_PROXY: proxy, https_proxy: proxy.replace("http://", "") };
       const client = clientWith({ proxyEnv: environment });
       const through = { usesProxy: true };
       assert.equal(await textOf(await ask("http://far.test/a?b", through, never, client)), "by the proxy");
-      assert.equal((await arrival(secure, through, never, client)).method, "GET");
       const named = `https://node.test:${ports.https}`;
       assert.equal((await arrival(named, through, never, client)).method, "GET");
       await assertFault(ask(`https://wrong.test:${ports.https}`, through, never, client), "tls", /not wrong\.test$/);
       const credentials = `Basic ${Buffer.from("ada:secret").toString("base64")}`;
-      const proxied = ["127.0.0.1", "node.test", "wrong.test"].map(
-        (host) => `CONNECT ${host}:${ports.https} ${credentials}`,
-      );
-      assert.deepEqual((await stats()).proxied.slice(-4), [`GET http://far.test/a?b ${credentials}`, ...proxied]);
-      // Neither request uses the proxy.
-      assert.equal((await arrival(`https://localhost:${ports.https}`, through, never, client)).method, "GET");
-      assert.equal((await arrival(secure, {}, never, client)).method, "GET");
-      assert.deepEqual((await stats()).proxied.slice(-3), proxied);
+      const proxied = ["node.test", "wrong.test"].map((host) => `CONNECT ${host}:${ports.https} ${credentials}`);
+      assert.deepEqual((await stats()).proxied.slice(-3), [`GET http://far.test/a?b ${credentials}`, ...proxied]);
+      for (const loopback of [plain, secure, `http://LOCALHOST:${ports.http}`, `https://localhost:${ports.https}`])
+        assert.equal((await arrival(loopback, through, never, client)).method, "GET");
+      assert.deepEqual((await stats()).proxied.slice(-2), proxied);
+      // Linux and macOS take 0.0.0.0 for this machine, but it is no loopback address.
+      const unspecified = `http://0.0.0.0:${ports.http}`;
+      assert.equal(await textOf(await ask(unspecified, through, never, client)), "by the proxy");
+      assert.equal((await arrival(unspecified, {}, never, client)).method, "GET");
+      const exempting = clientWith({ proxyEnv: { ...environment, NO_PROXY: "0.0.0.0" } });
+      assert.equal((await arrival(unspecified, through, never, exempting)).method, "GET");
     },
   };
 }

@@ -38,7 +38,7 @@ export async function connect(given: WebPorts, options: RemoteOptions<string | A
     WebSocket,
     ...given,
     fetch: (address, init) => send(address, init),
-    ...(send === given.fetch && ownConnections(send)),
+    ...(send === given.fetch && ownConnections()),
   };
   const credentials = new Credentials(ports, auth === undefined ? credentialsOf(urls) : auth);
   const sender = new Sender(ports, new NodeList(ports, first, others), credentials, level === "none");

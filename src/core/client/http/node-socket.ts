@@ -32,6 +32,8 @@ export interface SocketPorts {
   readonly clock: Clock;
   /** Missing if the client must use only `fetch`. */
   readonly WebSocket?: typeof WebSocket | undefined;
+  /** Returns the runtime's own options for a request or a WebSocket to a node, if it needs any. */
+  readonly routeTo?: (url: string) => object | undefined;
 }
 
 interface SocketOwner {
@@ -61,7 +63,7 @@ export class NodeSocket {
 
   constructor(url: string, ports: SocketPorts, node: SocketOwner) {
     this.#node = node;
-    this.#url = url.replace("http", "ws") + route;
+    this.#url = url;
     this.#ports = ports;
   }
 
@@ -138,7 +140,10 @@ export class NodeSocket {
     if (this.#ports.WebSocket === undefined) return;
     try {
       unrefOnNode();
-      this.#socket = new this.#ports.WebSocket(this.#url, subprotocol);
+      const options = this.#ports.routeTo?.(this.#url);
+      // Browsers accept only subprotocols here.
+      const init = options ? { ...options, protocols: [subprotocol] } : subprotocol;
+      this.#socket = new this.#ports.WebSocket(this.#url.replace("http", "ws") + route, init as string);
     } catch {
       // A sandbox or a page's content security policy forbids it.
       return;

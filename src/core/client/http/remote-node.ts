@@ -137,7 +137,12 @@ export class RemoteNode {
   }
 
   #request(path: string, init: RequestInit): Promise<Response> {
-    return this.#ports.fetch(this.url + path, { redirect: "manual", cache: "no-store", ...init });
+    return this.#ports.fetch(this.url + path, {
+      redirect: "manual",
+      cache: "no-store",
+      ...this.#ports.routeTo?.(this.url),
+      ...init,
+    });
   }
 
   /** Records that a part of a response has arrived. */
@@ -319,5 +324,6 @@ export class RemoteNode {
   close(): void {
     for (const stop of this.#stops) stop.abort();
     this.socket.abort(closedFailure());
+    this.#ports.renewConnections?.();
   }
 }

@@ -1,8 +1,14 @@
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
+import proxying from "@grpc/grpc-js/build/src/http_proxy.js";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-grpc";
 import { detectResources, envDetector, type Resource, resourceFromAttributes } from "@opentelemetry/resources";
 import type { ScopeMetrics } from "@opentelemetry/sdk-metrics";
-import { messageOf } from "../../base/mod.ts";
+import { isLoopbackUrl, messageOf } from "../../base/mod.ts";
+
+// The exporter passes no options on to its channel, so loopback is exempted where our bundled copy of gRPC chooses a proxy.
+const { mapProxyName } = proxying;
+proxying.mapProxyName = (target, options) =>
+  mapProxyName(target, isLoopbackUrl(`http://${target.path}`) ? { "grpc.enable_http_proxy": 0 } : options);
 
 /** TLS settings for the connection. Certificates and keys are PEM in a `Buffer`, or null if absent. */
 export interface CollectorTls {
