@@ -1,3 +1,4 @@
+import { isLoopbackUrl } from "../../base/mod.ts";
 import { nextNode } from "../protocol/mod.ts";
 import { RemoteNode, type WebPorts } from "./remote-node.ts";
 
@@ -66,4 +67,4 @@ export class NodeList {
 /** Normalizes a URL so that all spellings of loopback compare equal. */
 const keyOf = (url: string): string => new URL(url).href.replace(/\/\/(?:127\.0\.0\.1|\[::1\])(?=[:/])/, "//localhost");
 
-const isLoopback = (url: string): boolean => /\/\/(?:localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::\])[:/]/.test(keyOf(url));
+const isLoopback = (url: string): boolean => isLoopbackUrl(url) || /\/\/(?:0\.0\.0\.0|\[::\])[:/]/.test(keyOf(url));
