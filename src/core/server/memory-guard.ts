@@ -39,9 +39,11 @@ const collectIntervalMs = 250;
 const discardIntervalMs = 10_000;
 /** After a garbage collection that freed too little, pause for this multiple of its duration: the next would hardly free more. */
 const futilePause = 4;
-/** Limits for small requests that wait for memory. Large ones are refused, because their bodies would fill memory while they wait. */
+/** Limits for requests that wait for memory. */
 const waitMsMax = 5_000;
 const waitingMax = 256;
+/** Only this many of them may be large, and one for each user, because the runtime buffers the first part of each body. */
+const largeWaitingMax = 4;
 /** Maximum number of waiting requests released at once, because each might need a lot of memory. */
 const begunAtOnceMax = 8;
 const shortBytesMax = 16 * 1024;
@@ -59,8 +61,19 @@ const refusal: HttpResponse = Object.freeze({
 interface WaitingRequest {
   readonly endMs: number;
   readonly credentials: string | null;
+  readonly isLarge: boolean;
   take(): Response | Promise<Response>;
   answer(response: Response | Promise<Response>): void;
+}
+
+type RequestHead = Pick<HttpRequest, "method" | "headers">;
+
+const credentialsOf = ({ headers }: RequestHead): string | null => headers.get("authorization");
+
+/** A body of unknown length counts as large. */
+function hasLargeBody({ method, headers }: RequestHead): boolean {
+  const length = headers.get("content-length");
+  return length === null ? method !== "GET" : !(Number(length) <= shortBytesMax);
 }
 
 /**
@@ -105,7 +118,7 @@ export class MemoryGuard {
       fetch: (request, connection) => {
         const take = (): Response | Promise<Response> => this.#count(app.fetch(request, connection));
         if (this.#isNext(request)) return take();
-        return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
+        return this.#mayWait(request) ? this.#wait(request, take) : responseOf(refusal);
       },
       fastPath: (request, connection) => {
         // A request that was handed over comes here a second time, as a standard `Request`, on its way to `fetch`.
@@ -214,20 +227,23 @@ export class MemoryGuard {
   }
 
   /** Returns whether a new request may start now. One that is able to wait must queue behind those already waiting. */
-  #isNext(request: Pick<HttpRequest, "method" | "headers">): boolean {
+  #isNext(request: RequestHead): boolean {
     return (this.#waiting.length === 0 || !this.#mayWait(request)) && this.#mayTake();
   }
 
-  #mayWait({ method, headers }: Pick<HttpRequest, "method" | "headers">, arriving = 0): boolean {
-    const length = headers.get("content-length") ?? (method === "GET" ? 0 : Number.POSITIVE_INFINITY);
+  #mayWait(request: RequestHead, arriving = 0): boolean {
     // A burst arrives before the next measurement, so it has to be smaller once memory is critical.
     const countMax = this.#usedBytes > this.#criticalBytes && arriving > 0 ? waitingMax / 4 : waitingMax;
-    return this.#waiting.length + arriving < countMax && Number(length) <= shortBytesMax;
+    if (this.#waiting.length + arriving >= countMax) return false;
+    if (!hasLargeBody(request)) return true;
+    const large = this.#waiting.filter(({ isLarge }) => isLarge);
+    return large.length < largeWaitingMax && large.every(({ credentials }) => credentials !== credentialsOf(request));
   }
 
-  #wait(take: WaitingRequest["take"], credentials: string | null): Promise<Response> {
+  #wait(request: RequestHead, take: WaitingRequest["take"]): Promise<Response> {
     return new Promise((answer) => {
-      this.#waiting.push({ endMs: this.#ports.clock.monotonicMs() + waitMsMax, credentials, take, answer });
+      const endMs = this.#ports.clock.monotonicMs() + waitMsMax;
+      this.#waiting.push({ endMs, credentials: credentialsOf(request), isLarge: hasLargeBody(request), take, answer });
       this.#checkSoon();
     });
   }

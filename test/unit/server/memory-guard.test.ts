@@ -12,7 +12,7 @@ import { watchCollections } from "../../support/collected.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
-/** Its body may have any length, so it can't wait. */
+/** Its body may have any length, so it counts as large. */
 const request: HttpRequest = {
   method: "POST",
   url: "http://localhost/",
@@ -22,6 +22,8 @@ const request: HttpRequest = {
 };
 const connection: ConnectionInfo = { isClosed: () => false, remoteAddress: "" };
 const refused = expect.objectContaining({ status: 503 });
+/** The fast path's answer to a request that it leaves to `fetch`, where it waits. */
+const mustWait = null;
 
 let time: VirtualTime;
 let files: FaultyFiles;
@@ -36,6 +38,8 @@ let app: HttpApp;
 
 const use = (kb: number): void => files.put("/proc/self/status", Buffer.from(`VmRSS:\t9 kB\nRssAnon:\t  ${kb} kB\n`));
 const send = () => app.fastPath(request, connection);
+const upload = async (authorization: string) =>
+  answerRequest(app, new Request(request.url, { method: "POST", headers: { authorization } }), connection);
 
 beforeEach(() => {
   time = new VirtualTime();
@@ -64,8 +68,12 @@ beforeEach(() => {
 test("under memory pressure, a node admits one request at a time, and rejects others with 503", async () => {
   use(900);
   const first = send();
+  const fetchLarge = () => app.fetch(new Request(request.url, { method: "POST" }), connection);
+  const waiting = fetchLarge();
   expect(send()).toEqual(refused);
-  expect((await app.fetch(new Request(request.url, { method: "POST" }), connection)).status).toBe(503);
+  expect((await fetchLarge()).status).toBe(503);
+  await time.pass(5_100);
+  expect((await waiting).status).toBe(503);
   finish({ status: 200, headers: {}, body: null });
   expect(await first).toMatchObject({ status: 200 });
   await Promise.resolve();
@@ -123,7 +131,7 @@ test("the memory guard collects garbage in worker threads if the main thread's c
   use(900);
   garbageKb = 50;
   send();
-  expect(send()).toEqual(refused);
+  expect(send()).toBe(mustWait);
   expect(collectedInThreads).toBe(1);
   use(700);
   await time.pass(10);
@@ -169,7 +177,7 @@ test("the memory guard admits requests once memory is available again, or if usa
   expect(send()).toBeInstanceOf(Promise);
   use(900);
   await time.pass(1_000);
-  expect(send()).toEqual(refused);
+  expect(send()).toBe(mustWait);
   use(700);
   await time.pass(1_000);
   expect(send()).toBeInstanceOf(Promise);
@@ -237,6 +245,41 @@ test("requests that wait for memory are admitted round-robin by user", async () 
   use(700);
   await time.pass(50);
   expect(begun).toEqual(["greedy", "modest", "greedy", "greedy"]);
+});
+
+test("a large request gets its turn while busy clients keep the memory full", async () => {
+  use(900);
+  const begun: string[] = [];
+  let runningMax = 0;
+  let running = 0;
+  const fetch = async ({ method }: HttpRequest): Promise<Response> => {
+    begun.push(method);
+    runningMax = Math.max(runningMax, ++running);
+    await new Promise<void>((resolve) => time.after(10, resolve));
+    running--;
+    return new Response();
+  };
+  app = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024).around({ fastPath: () => null, fetch });
+  const keepBusy = async (): Promise<void> => {
+    for (let sent = 0; sent < 10; sent++) await answerRequest(app, new Request(request.url), connection);
+  };
+  for (let client = 0; client < 4; client++) keepBusy();
+  const load = upload("tenant");
+  await time.pass(1_000);
+  expect((await load).status).toBe(200);
+  expect([begun.indexOf("POST"), begun.length, runningMax]).toEqual([1, 41, 1]);
+});
+
+test("one large request of each of four users may wait for memory, and further ones get 503 at once", async () => {
+  use(900);
+  send();
+  const refusedUsers: string[] = [];
+  for (const user of ["a", "a", "b", "c", "d", "e"])
+    upload(user).then(({ status }) => status === 503 && refusedUsers.push(user));
+  await time.pass(100);
+  expect(refusedUsers).toEqual(["a", "e"]);
+  await time.pass(5_000);
+  expect(refusedUsers).toEqual(["a", "e", "a", "b", "c", "d"]);
 });
 
 test("a WebSocket that stalls in the middle of a long message is closed once memory is critical", async () => {
@@ -329,7 +372,7 @@ test("the memory guard is active in a 512 MiB container, but not on a large mach
   watchCollections().mockImplementation(() => use(450_000));
   use(450_000);
   expect(guarded?.fastPath(request, connection)).toBeInstanceOf(Promise);
-  expect(guarded?.fastPath(request, connection)).toEqual(refused);
+  expect(guarded?.fastPath(request, connection)).toBe(mustWait);
 });
 
 test("guests with a backlog are closed only once memory is critical, and one download goes on", async () => {
