@@ -167,19 +167,31 @@ export function replaceText(files: Files, path: string, text: string, durability
 
 /** Returns the memory of this process that the system can't reclaim, or 0 if the system doesn't tell. */
 export const privateBytes = (files: Pick<Files, "exists" | "open">): number =>
-  1024 * (processCounter(files, "status", /^RssAnon:\s+(\d+) kB$/m) ?? 0);
+  1024 * (processCounter(files, "self/status", /^RssAnon:\s+(\d+) kB$/m) ?? 0);
 
-/** Returns how much the process has read from disks, as opposed to the system's file cache. Null if the system does not tell. */
-export const diskReadBytes = (files: Pick<Files, "exists" | "open">): number | null =>
-  processCounter(files, "io", /^read_bytes: (\d+)$/m);
+/** What has held up a thread since it started. */
+export interface ThreadDelays {
+  /** Bytes that it has read from disks, as opposed to the system's file cache. */
+  readonly diskReadBytes: number;
+  /** Time in which it was ready to run but had no core. 0 if the system does not tell. */
+  readonly preemptedMs: number;
+}
+
+/** Returns the delays of the calling thread, or null if the system does not tell. */
+export function threadDelays(files: Pick<Files, "exists" | "open">): ThreadDelays | null {
+  const diskReadBytes = processCounter(files, "thread-self/io", /^read_bytes: (\d+)$/m);
+  if (diskReadBytes === null) return null;
+  const preemptedNs = processCounter(files, "thread-self/schedstat", /^\d+ (\d+) /) ?? 0;
+  return { diskReadBytes, preemptedMs: preemptedNs / 1e6 };
+}
 
 /** Returns the limit on open files, or infinity if the system does not tell. */
 export const openFilesMax = (files: Pick<Files, "exists" | "open">): number =>
-  processCounter(files, "limits", /^Max open files +(\d+)/m) ?? Number.POSITIVE_INFINITY;
+  processCounter(files, "self/limits", /^Max open files +(\d+)/m) ?? Number.POSITIVE_INFINITY;
 
 function processCounter(files: Pick<Files, "exists" | "open">, name: string, line: RegExp): number | null {
   try {
-    const digits = line.exec(readText(files, `/proc/self/${name}`) ?? "")?.[1];
+    const digits = line.exec(readText(files, `/proc/${name}`) ?? "")?.[1];
     return digits === undefined ? null : Number(digits);
   } catch (error) {
     if (error instanceof FileError) return null;

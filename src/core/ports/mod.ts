@@ -21,7 +21,6 @@ export { fileStream } from "./file-stream.ts";
 export {
   DamageError,
   type DiskSpace,
-  diskReadBytes,
   encodingOf,
   FileError,
   type FileHandle,
@@ -36,6 +35,8 @@ export {
   readBytes,
   readText,
   replaceText,
+  type ThreadDelays,
+  threadDelays,
   unlessDiskFull,
   verifyStored,
 } from "./files.ts";

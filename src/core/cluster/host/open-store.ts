@@ -1,7 +1,7 @@
 import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
-import { diskReadBytes, type RuntimePorts } from "../../ports/mod.ts";
+import { type RuntimePorts, threadDelays } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/deduplication/mod.ts";
 import { StatementCollector } from "../../sql/statistics/mod.ts";
 import type { CheckpointCommand } from "../../storage/files/mod.ts";
@@ -94,7 +94,7 @@ export class OpenStore {
       history: this.history,
       turnMs: readers.readersMin > 1 ? turnMs.withSpareCores : turnMs.without,
       load,
-      diskReadBytes: () => diskReadBytes(ports.files),
+      threadDelays: () => threadDelays(ports.files),
       threads: { idle: () => Math.min(this.pool.readersIdle, options.cpus - 1), dispatch: () => this.pool.dispatch() },
       isForNodeOnly: !options.readsInline,
       joined: (through) => dispatch({ type: "reader-joined", reader: mainReader, through }),

@@ -1,5 +1,5 @@
 import { AssertionError, type LogIndex } from "../../base/mod.ts";
-import { failureText, type RuntimePorts } from "../../ports/mod.ts";
+import { failureText, type RuntimePorts, type ThreadDelays } from "../../ports/mod.ts";
 import type { JsonReply } from "../../sql/results/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { DirectRead, DirectRow, InlineReader } from "../reader/mod.ts";
@@ -21,8 +21,8 @@ export interface ShortReadsParts {
   readonly load: () => Promise<(base: BaseShape) => InlineReadWorker>;
   /** Set if memory is too scarce to run clients' SQL here. Only `urgentQuery` then uses the reader. */
   readonly isForNodeOnly?: boolean;
-  /** Set if the thread must not keep waiting for the disk. Returns how much the process has read from it, or null if that is unknown. */
-  readonly diskReadBytes?: () => number | null;
+  /** Set if the thread must not keep waiting for the disk. Returns null if the thread's delays are unknown. */
+  readonly threadDelays?: () => ThreadDelays | null;
   /** The reader threads, if reads may be passed to them at once. `idle` counts those without work that can have a core. */
   readonly threads?: { idle(): number; dispatch(): void };
   /** Registers the reader as needing the page versions after `through`, until `left` is called. */
@@ -58,8 +58,8 @@ export class ShortReads {
   /** The reader has the frames of all entries up to here. */
   #framesThrough: LogIndex;
   readonly #budget = new InlineBudget();
-  /** The result of `diskReadBytes` after the last read that was delayed. */
-  #diskReadBytes: number | null = null;
+  /** The thread's delays after the last slow read. */
+  #delays: ThreadDelays = { diskReadBytes: 0, preemptedMs: 0 };
   /** Moving average of a read's duration. */
   #readMs = 0;
   /** True until the current reader has run a read. */
@@ -112,7 +112,7 @@ export class ShortReads {
       if (result.type === "json" || !result.touched) {
         const endedMs = clock.monotonicMs();
         this.#leftMs = leftMs - (endedMs - startedMs);
-        if (endedMs - startedMs > inlineRead.limitMs && this.#mayHaveWaitedForDisk()) this.#charge(startedMs, endedMs);
+        if (endedMs - startedMs > inlineRead.limitMs) this.#chargeDiskWait(startedMs, endedMs);
         if (result.type !== "json") return null;
         this.answeredTotal++;
         this.#readMs += (Math.min(endedMs - startedMs, 4 * inlineRead.sharedMsMin) - this.#readMs) / 32;
@@ -132,16 +132,24 @@ export class ShortReads {
     this.#isCold = false;
   }
 
+  /** Charges a slow read for waiting on the disk, because that is the only delay that a reader thread would spare this one. */
+  #chargeDiskWait(startedMs: number, endedMs: number): void {
+    const waitMs = this.#diskWaitMs(endedMs - startedMs);
+    if (waitMs > inlineRead.limitMs) this.#charge(endedMs - waitMs, endedMs);
+  }
+
   /**
-   * Returns whether the process has read from the disk since the last slow read. If not, this read was slow because the system
-   * preempted the thread, and moving reads to a reader thread would not help.
+   * Estimates how much of a slow read the thread has waited for the disk. Measuring before each read would cost as much as the read, so
+   * this goes by all delays since the last slow one. A slow disk makes those frequent, and the estimate close.
    */
-  #mayHaveWaitedForDisk(): boolean {
-    const { diskReadBytes } = this.#parts;
-    if (diskReadBytes === undefined) return false;
-    const beforeBytes = this.#diskReadBytes;
-    this.#diskReadBytes = diskReadBytes();
-    return beforeBytes === null || beforeBytes !== this.#diskReadBytes;
+  #diskWaitMs(tookMs: number): number {
+    const { threadDelays } = this.#parts;
+    if (threadDelays === undefined) return 0;
+    const delays = threadDelays();
+    if (delays === null) return tookMs;
+    const before = this.#delays;
+    this.#delays = delays;
+    return delays.diskReadBytes === before.diskReadBytes ? 0 : tookMs - (delays.preemptedMs - before.preemptedMs);
   }
 
   #wantReader(): InlineReadWorker | null {

@@ -34,6 +34,8 @@ class Simulation implements InlineReadWorker {
   idleThreads = 0;
   /** Bytes that each read loads from disk. Null if the system does not report them. */
   diskBytes: number | null = 0;
+  /** The part of each read's duration in which the thread is preempted. */
+  preemptedMs = 0;
   readonly reads: ShortReads;
 
   constructor(isForNodeOnly = false) {
@@ -54,7 +56,10 @@ class Simulation implements InlineReadWorker {
         load: async () => () => this,
         isForNodeOnly,
         threads: { idle: () => this.idleThreads, dispatch: () => this.told.push("dispatch") },
-        diskReadBytes: () => this.diskBytes && this.diskBytes * this.told.length,
+        threadDelays: () =>
+          this.diskBytes === null
+            ? null
+            : { diskReadBytes: this.diskBytes * this.told.length, preemptedMs: this.preemptedMs * this.told.length },
         joined: (through) => this.events.push(`joined at ${through}`),
         left: () => this.events.push("left"),
         released: (through) => this.events.push(`released ${through}`),
@@ -157,14 +162,17 @@ describe("scheduling of main-thread reads", () => {
   });
 
   test.each([
-    ["preemption", 0, 100],
-    ["the disk", 4096, 5],
-    ["an unknown cause", null, 5],
+    { cause: "garbage collection", diskBytes: 0, preemptedMs: 0, count: 100 },
+    { cause: "preemption", diskBytes: 0, preemptedMs: 5, count: 100 },
+    { cause: "preemption, with a fast disk", diskBytes: 4096, preemptedMs: 4.8, count: 100 },
+    { cause: "the disk", diskBytes: 4096, preemptedMs: 0, count: 5 },
+    { cause: "the disk and preemption", diskBytes: 4096, preemptedMs: 2, count: 7 },
+    { cause: "an unknown cause", diskBytes: null, preemptedMs: 0, count: 5 },
   ])(
-    "slow main-thread reads move to reader threads unless the disk is ruled out as the cause (delayed by %s)",
-    async (_cause, diskBytes, count) => {
+    "slow main-thread reads move to reader threads unless the disk is ruled out as the cause (delayed by $cause)",
+    async ({ diskBytes, preemptedMs, count }) => {
       const harness = await Simulation.loaded();
-      Object.assign(harness, { diskBytes, tookMs: 5 });
+      Object.assign(harness, { diskBytes, preemptedMs, tookMs: 5 });
       for (let turn = 0; turn < 100; turn++) harness.turn();
       expect(harness.reads.answeredTotal).toBe(count);
     },
