@@ -3,6 +3,11 @@ import type { RuntimePorts } from "../ports/mod.ts";
 import { type ExtensionFile, ModuleThread } from "../sql/extensions/mod.ts";
 import { readExtensionFiles } from "./extension-files.ts";
 
+/** The warning for a node whose runtime `interpretsExtensions`. */
+export const slowExtensionsWarning =
+  "warning: this executable interprets the code in -extensions-path, which is many times slower than compiled code; " +
+  'use the executable or the image whose name ends in "-jit", or build it with `npm run compile -- --jit`';
+
 /** Reads and test-loads the files in `-extensions-path`. Fails if `stopping` aborts. */
 export async function readExtensions(
   { process: system, ...ports }: Pick<RuntimePorts, "files" | "process" | "timers" | "workers">,

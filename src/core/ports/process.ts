@@ -42,6 +42,8 @@ export interface Process {
    * are served.
    */
   readonly mayLackFiles?: true;
+  /** Whether the runtime has no compiler for the code in `-extensions-path`. */
+  readonly interpretsExtensions?: true;
   /** Memory of the machine. A container may have less (`memoryLimit`). */
   readonly machineMemoryBytes: number;
   /** Baseline memory of this runtime, in excess of the leanest runtime's. */

@@ -3,9 +3,7 @@ import { existsSync, readdirSync, readlinkSync } from "node:fs";
 import process from "node:process";
 import { planMemory } from "../../core/base/mod.ts";
 import { memoryLimitBytes } from "../shared/mod.ts";
-
-/** The compiled executable keeps its files in a virtual file system. */
-export const isCompiled: boolean = /^(?:\/\$bunfs|[A-Z]:[\\/]~BUN)[\\/]/.test(Bun.main);
+import { isCompiled } from "./executable.ts";
 
 const commonSettings = {
   // Each thread collects after a fixed number of bytes, because its heap would otherwise grow in proportion to SQLite's memory.

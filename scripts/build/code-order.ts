@@ -9,21 +9,24 @@ const rounds = 50;
 
 /**
  * Runs an executable through a first start and a restart, each with some reads and writes, and returns the files in which Bun recorded the
- * functions that ran. A build that stores their bytecode together has to load fewer pages of the executable. The files suit every target.
+ * functions that ran. A build that stores their code together has to load fewer pages of the executable. The files suit every target.
+ * `variable` is the environment variable that tells this kind of executable where to write.
  */
-export async function recordBytecodeOrder(binary: string, tempDir: string): Promise<readonly string[]> {
+export async function recordCodeOrder(binary: string, variable: string, tempDir: string): Promise<readonly string[]> {
   const files = ["first-start.order", "restart.order"].map((name) => join(tempDir, name));
   const dir = join(tempDir, "data");
   const ports = { http: await freePort(), raft: await freePort() };
   for (const file of files) {
-    const under = ["env", `BUN_BYTECODE_ORDER_OUT=${file}`];
+    // With a setting of JavaScriptCore, the executable doesn't restart itself, which would end the recording.
+    const under = ["env", `${variable}=${file}`, "BUN_JSC_gcMaxHeapSize=8388608"];
     const server = await ServerProcess.start({ runtime: "compiled", binary, dir, ports, under });
     try {
       await readAndWrite(server.url);
     } finally {
       await server.end("SIGTERM");
     }
-    if (!existsSync(file)) throw new Error(`${binary} ended without recording its bytecode order:\n${server.output}`);
+    if (!existsSync(file))
+      throw new Error(`${binary} ended without recording the order of its code:\n${server.output}`);
   }
   return files;
 }
