@@ -1,14 +1,22 @@
 # The image has the names, paths and variables of rqlite's (docs/deploying.md). docker build --tag quolite .
+FROM alpine:3.22 AS system
+RUN apk add --no-cache libstdc++
+
 FROM --platform=$BUILDPLATFORM node:24-slim AS build
 WORKDIR /quolite
 COPY . .
 RUN npm ci
+# Only the target's own Bun can compile machine code for it, and that Bun needs Alpine's libraries.
+COPY --from=system /lib/ld-musl-* /lib/
+COPY --from=system /usr/lib/ /alpine/
 ARG TARGETARCH
-RUN target=linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)-musl && \
-  npm run compile -- --target "$target" && mv "dist/quolite-$target" dist/quolite
+# With `--build-arg JIT=true`, the executable has JIT compilers, which users' extensions need to run at full speed.
+ARG JIT
+RUN npm run compile -- --target "linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)-musl" \
+  --under "env LD_LIBRARY_PATH=/alpine" ${JIT:+--jit} --out dist/quolite
 
-FROM alpine:3.22
-RUN apk add --no-cache libstdc++ && adduser -D -u 1000 rqlite
+FROM system
+RUN adduser -D -u 1000 rqlite
 COPY --from=build /quolite/dist/quolite /quolite/deploy/docker-entrypoint.sh /bin/
 COPY --from=build /quolite/LICENSE /quolite/dist/npm/third-party-licenses.txt /usr/share/licenses/quolite/
 # Any user may write to a new volume, as to /tmp.

@@ -79,6 +79,7 @@ jobs:
       - run: |
           image="ghcr.io/${GITHUB_REPOSITORY,,}"
           docker buildx build --push --platform linux/amd64,linux/arm64 --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" .
+          docker buildx build --push --platform linux/amd64,linux/arm64 --build-arg JIT=true --tag "$image:${GITHUB_REF_NAME#v}-jit" --tag "$image:latest-jit" .
 
       # The release exists already if this job is repeated because npm failed.
       - run: >-

@@ -47,6 +47,10 @@ if (!values["only-deno"]) {
   run("check/smoke.ts", "--binary", join(root, `dist/quolite${extension}`));
   pack("quolite", machine);
   if (process.platform === "linux") {
+    const jit = join(root, "dist/quolite-jit");
+    run("build/compile.ts", "--jit", "--out", jit);
+    run("check/smoke.ts", "--binary", jit);
+    pack("quolite-jit", `${machine}-jit`);
     run("build/compile.ts", "--target", `${machine}-musl`);
     pack(`quolite-${machine}-musl`, `${machine}-musl`);
   }

@@ -1,5 +1,5 @@
 /**
- * Builds the executable for arm64 and tests it in an emulator: a write, a restart after SIGKILL, a cluster of two.
+ * Compiles the executable for arm64 to machine code and tests it, both in an emulator: a write, a restart after SIGKILL, a cluster of two.
  * `node scripts/check/smoke-arm64.ts` Without `qemu-aarch64-static`, the libraries of arm64 or Bun for it, it says so, and does nothing.
  */
 import { strict as assert } from "node:assert";
@@ -19,7 +19,8 @@ if (spawnSync(program, ["--version"]).error !== undefined || !existsSync(librari
 /** The Cortex-A53 of a Raspberry Pi 3 has the fewest instructions. */
 const emulator = { program, args: ["-cpu", "cortex-a53", "-L", libraries] };
 const compile = join(import.meta.dirname, "../build/compile.ts");
-const { status, stdout, stderr } = spawnSync(process.execPath, [compile, "--target", "linux-arm64"], {
+const under = [program, ...emulator.args].join(" ");
+const { status, stdout, stderr } = spawnSync(process.execPath, [compile, "--target", "linux-arm64", "--under", under], {
   encoding: "utf8",
 });
 if (status !== 0 && stderr.includes("npm pack"))

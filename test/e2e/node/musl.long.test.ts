@@ -7,8 +7,6 @@ import { execute } from "../../support/http-calls.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
 
-const checkout = join(import.meta.dirname, "../../..");
-
 /** Debian has no C++ library for musl. Its library for glibc also needs these symbols, and looks for them in glibc's loader. */
 const glibcStubs = `char __libc_single_threaded, __cpu_model[16];
   void __cpu_indicator_init(void) {}
@@ -23,15 +21,16 @@ function makeRoot(): string {
   chmodSync(root, 0o755);
   chmodSync(join(root, "data"), 0o1777);
   writeFileSync(join(root, "etc/hosts"), "127.0.0.1 localhost\n");
-  const [node = "", compile = ""] = commandFor("node", "scripts/build/compile.ts");
-  execFileSync(node, [compile, "--target", "linux-x64-musl"]);
-  copyFileSync(join(checkout, "dist/quolite-linux-x64-musl"), join(root, "bin/quolite"));
   symlinkSync("quolite", join(root, "bin/rqlite"));
   copyFileSync("/lib/ld-musl-x86_64.so.1", join(root, "lib/ld-musl-x86_64.so.1"));
   for (const name of ["libstdc++.so.6", "libgcc_s.so.1"])
     copyFileSync(`/usr/lib/x86_64-linux-gnu/${name}`, join(root, "lib", name));
   const stubs = join(root, "lib/ld-linux-x86-64.so.2");
   execFileSync("musl-gcc", ["-shared", "-fPIC", "-nostdlib", "-o", stubs, "-xc", "-"], { input: glibcStubs });
+  // As in the Dockerfile, the Bun for musl compiles it to machine code.
+  const [node = "", compile = ""] = commandFor("node", "scripts/build/compile.ts");
+  const under = `env LD_LIBRARY_PATH=${join(root, "lib")}`;
+  execFileSync(node, [compile, "--target", "linux-x64-musl", "--under", under, "--out", join(root, "bin/quolite")]);
   return root;
 }
 

@@ -34,7 +34,7 @@ function makeImage(): string {
   symlinkSync("/usr/bin/sh", join(image, "bin/sh"));
   writeFileSync(join(image, "etc/resolv.conf"), `nameserver ${router}\nsearch ${domain}\noptions ndots:5 timeout:1\n`);
   writeFileSync(join(image, "etc/hosts"), "");
-  const [, stage = ""] = readFileSync(join(root, "Dockerfile"), "utf8").split(/^FROM alpine.*$/m);
+  const [, stage = ""] = readFileSync(join(root, "Dockerfile"), "utf8").split(/^FROM system$/m);
   for (const [, word, rest = ""] of stage.replaceAll("\\\n", "").matchAll(/^(COPY|RUN) (?:--from=build )?(.*)$/gm)) {
     if (word === "COPY") {
       const paths = rest.split(" ");
@@ -43,7 +43,7 @@ function makeImage(): string {
         const source = path.replace("/quolite/dist/npm", packageDir).replace("/quolite/", `${root}/`);
         cpSync(source, join(dir, path.replace(/.*\//, "")));
       }
-    } else if (!rest.startsWith("apk ")) {
+    } else if (!rest.startsWith("adduser ")) {
       run("unshare", "--mount", "sh", "-c", `mount --bind /usr ${image}/usr && chroot ${image} sh -c "$0"`, rest);
     }
   }
