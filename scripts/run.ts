@@ -22,7 +22,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "vectors",
     "wear",
   ],
-  stress: ["crowd", "fuzz", "greedy-clients", "nemesis", "raft-sim", "small-machine", "soak"],
+  stress: ["compare", "crowd", "fuzz", "greedy-clients", "nemesis", "raft-sim", "small-machine", "soak"],
 };
 
 const [kind = "", first] = process.argv.slice(2);

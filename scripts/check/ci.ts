@@ -70,6 +70,7 @@ const phases: Phases = [
     [
       script("128 MB of memory", "stress/small-machine", "--seconds", "1"),
       script("greedy clients", "stress/greedy-clients", "--only", "bodies,queued"),
+      script("the executable beside plain SQLite", "stress/compare"),
       ...smokeTests,
     ],
   ],

@@ -139,7 +139,7 @@ class SeriesRun {
         return reply;
       },
       embedded: (application) =>
-        cluster.embedded(node, (db, timers) =>
+        cluster.withLibrary(node, (db, timers) =>
           application(isTenant ? db.database(tenant) : db, () => gather((ms) => delay(timers, ms))),
         ),
       joinNeighbors: () => gather((ms) => this.#sim.sleep(ms)),

@@ -4,8 +4,9 @@ import type { HttpReply } from "../harness/simulated-http.ts";
 import type { SimulatedNode } from "../harness/simulated-node.ts";
 import { type Simulation, Violation } from "../harness/simulation.ts";
 import { asLines, type Change, eventsIn } from "../sql/change-stream.ts";
-import { type Call, Cluster, textOf } from "../sql/cluster.ts";
+import { type Call, textOf } from "../sql/cluster.ts";
 import type { RqliteResult } from "../sql/rqlite-paths.ts";
+import { SimulatedCluster } from "../sql/simulated-cluster.ts";
 import type { Verdict } from "./claims.ts";
 import { needsTimeLimit, timeLimitMs } from "./faults.ts";
 import { neighborTable } from "./injection.ts";
@@ -27,7 +28,7 @@ export interface Neighbor {
 export const neighborSql = (name: string): string => `INSERT INTO ${neighborTable} VALUES('${name}')`;
 
 export class Stage {
-  readonly cluster: Cluster;
+  readonly cluster: SimulatedCluster;
   /** The database before the scenario, and with all its statements applied. */
   backups = { before: new Uint8Array(0), after: new Uint8Array(0) };
   /** The credentials of a token with table rules, if the series has one. */
@@ -41,7 +42,7 @@ export class Stage {
     const { path, fault, isTenant } = series;
     this.#sim = sim;
     this.#series = series;
-    this.cluster = new Cluster(sim, ["table rules", ...(path.needs ? [path.needs] : [])]);
+    this.cluster = new SimulatedCluster(sim, ["table rules", ...(path.needs ? [path.needs] : [])]);
     const flags = ["-tx-idle-max=10s", ...(needsTimeLimit(fault) && !isTenant ? [`-db-timeout=${timeLimitMs}ms`] : [])];
     for (const node of this.cluster.nodes) node.moreFlags = [...node.moreFlags, ...flags, ...(path.nodeFlags ?? [])];
   }

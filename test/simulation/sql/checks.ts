@@ -94,13 +94,13 @@ async function checkChanges(world: World, { database }: Step, rng: Rng): Promise
 }
 
 /** A stream never reports the rows of a virtual table, so a node that is asked for them must say so. */
-async function checkWarning({ sim, cluster }: World, { database }: Step, rng: Rng): Promise<void> {
+async function checkWarning({ simulated: cluster }: World, { database }: Step, rng: Rng): Promise<void> {
   using plain = new PlainConnection(database);
   if (hasFailed(plain.describe("SELECT * FROM f"))) return;
-  await sim.sleep(deliveryMs);
+  await cluster.sleep(deliveryMs);
   const url = urlOf("/db/changes", database, "tables=f");
   await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: deliveryMs });
-  if (!sim.trace.lines.some(({ text }) => text.includes('selects the virtual table "f"')))
+  if (!cluster.sim.trace.lines.some(({ text }) => text.includes('selects the virtual table "f"')))
     throw new Violation("a node warns of tables whose rows it doesn't report", url);
 }
 
@@ -112,7 +112,7 @@ function latestResult(chunks: readonly Uint8Array[], number: number): Answer {
 }
 
 async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Promise<void> {
-  const { sim, cluster, watchers } = world;
+  const { cluster, watchers } = world;
   using plain = new PlainConnection(database);
   const expected = plain.runAll(liveQueries);
   const chunks = watchers.get(database) ?? [];
@@ -120,7 +120,7 @@ async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Pro
     // A live query must be valid when it begins.
     if (expected.some(hasFailed)) return;
     watchers.set(database, chunks);
-    await sim.sleep(deliveryMs);
+    await cluster.sleep(deliveryMs);
     const url = urlOf("/db/watch", database, "exact", ...liveQueries.map((sql) => `q=${encodeURIComponent(sql)}`));
     void cluster.send(rng.pick(cluster.nodes), url, {
       ...asLines,
@@ -131,7 +131,7 @@ async function checkLiveQueries(world: World, { database }: Step, rng: Rng): Pro
   const isCurrent = () =>
     expected.every((answer, number) => differingPart(latestResult(chunks, number), answer) === null);
   // A live query rests for four times as long as its last run took, which may have been on a slow thread.
-  for (let tries = 0; tries < 20 && !isCurrent(); tries++) await sim.sleep(deliveryMs);
+  for (let tries = 0; tries < 20 && !isCurrent(); tries++) await cluster.sleep(deliveryMs);
   world.compare(
     expected.map((_, number) => latestResult(chunks, number)),
     expected,

@@ -3,17 +3,14 @@
  * draws a history of statements, sends each down a random path of a simulated cluster, and also runs it on a fresh connection of plain
  * SQLite. The answers must be equal, except for what `differences.ts` lists.
  */
-import { present } from "../../../src/core/base/mod.ts";
-import { Rng } from "../../support/rng.ts";
 import { Simulation, Violation } from "../harness/simulation.ts";
 import { Trace } from "../harness/trace.ts";
 import { reportOf, type SeedReport } from "../run-seed.ts";
 import { flagsFor } from "./cluster.ts";
-import { drawHistory, type History, paths } from "./history.ts";
-import { putFile } from "./plain-sqlite.ts";
-import { sendFailingRival } from "./rqlite-paths.ts";
+import { drawHistory, type History, meetsSweeps, takeStep } from "./history.ts";
 import { shrink } from "./shrink.ts";
-import { defaultDatabase, type Step } from "./step.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+import type { Step } from "./step.ts";
 import { World } from "./world.ts";
 
 const runMsMax = 1_800_000;
@@ -23,10 +20,12 @@ class ComparisonRun {
   readonly entries = 0;
   /** Number of steps that have begun. */
   stepCount = 0;
+  readonly #cluster: SimulatedCluster;
   readonly #steps: readonly Step[];
 
   constructor(sim: Simulation, { features, steps }: History) {
-    this.world = new World(sim, features);
+    this.#cluster = new SimulatedCluster(sim, features);
+    this.world = new World(this.#cluster, features);
     this.#steps = steps;
     sim.forbidsThreadFailures = true;
   }
@@ -36,39 +35,22 @@ class ComparisonRun {
   }
 
   async live(): Promise<void> {
-    if (!(await this.world.sim.play(() => this.#play(), runMsMax)))
+    if (!(await this.#cluster.sim.play(() => this.#play(), runMsMax)))
       throw new Violation("every step ends", `not after ${runMsMax} ms`);
   }
 
   close(): void {
-    this.world.close();
+    this.world.abandonStreams();
+    this.#cluster.close();
   }
 
   async #play(): Promise<void> {
-    const { sim, cluster, databases } = this.world;
-    for (const node of cluster.nodes) await cluster.start(node);
-    for (const database of databases) {
-      putFile(database);
-      if (database !== defaultDatabase) await cluster.fetch(sim.rng("setup"), `/databases/${database}`);
-    }
+    const { world } = this;
+    await world.start(this.#cluster.sim.rng("setup"));
     for (const step of this.#steps) {
       this.stepCount++;
-      await this.#take(step);
+      await takeStep(world, step, meetsSweeps(world, step) ? () => this.#cluster.quiet() : undefined);
     }
-  }
-
-  async #take(step: Step): Promise<void> {
-    const { world } = this;
-    const { needs, rival, draw, run } = present(paths[step.path], "the path exists");
-    // Shrinking may have removed what the step needs.
-    if (!world.databases.includes(step.database) || (needs && !world.has(needs)) || (draw && step.sqls.length === 0))
-      return;
-    world.sim.coverage.hit(`path: ${step.path}`);
-    if (step.database === defaultDatabase && world.has("named databases")) await world.cluster.quiet();
-    await Promise.all([
-      rival === "failing" && step.rivalSqls.length > 0 && sendFailingRival(world, step, new Rng(step.seed, "rival")),
-      run(world, step, new Rng(step.seed, "step")),
-    ]);
   }
 }
 

@@ -9,10 +9,10 @@ import { urlOf, type World } from "./world.ts";
 
 async function restart(world: World, _step: Step, rng: Rng): Promise<void> {
   const node = rng.pick(world.cluster.nodes);
-  world.cluster.note(`restart ${node.name}`);
+  world.cluster.note(`restart ${world.cluster.nameOf(node)}`);
   world.abandonStreams();
   world.watchers.clear();
-  node.kill();
+  await world.cluster.kill(node);
   await world.cluster.start(node);
 }
 
@@ -58,7 +58,7 @@ export const endless =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000000) SELECT max(i) FROM n";
 
 /** Runs statements in a transaction whose last one never ends. Its client leaves, or its time limit passes. */
-async function cancel({ sim, cluster }: World, { database, sqls }: Step, rng: Rng): Promise<void> {
+async function cancel({ cluster }: World, { database, sqls }: Step, rng: Rng): Promise<void> {
   const body = [...sqls, rng.pick([endless, `CREATE TABLE endless AS ${endless}`])];
   const leaves = rng.chance(0.5);
   const url = urlOf("/db/request", database, "transaction", `db_timeout=${leaves ? 1500 : rng.within(1, 400)}ms`);
@@ -66,15 +66,15 @@ async function cancel({ sim, cluster }: World, { database, sqls }: Step, rng: Rn
     const reply = await cluster.send(rng.pick(cluster.nodes), url, { body, ...(leaves && { waitMsMax: 100 }) });
     if (reply.type === "answer" && !textOf(reply).includes('"error"'))
       throw new Violation("a request that is ended reports an error", textOf(reply));
-    if (reply.type !== "answer") await sim.sleep(2000);
+    if (reply.type !== "answer") await cluster.sleep(2000);
   });
 }
 
 /** Lets the daily VACUUM and the daily optimization fall due. Nodes look for that once a minute, and meanwhile free their idle memory. */
-async function passDay({ sim, cluster }: World): Promise<void> {
+async function passDay({ simulated: cluster }: World): Promise<void> {
   cluster.note("a day passes");
   for (const node of cluster.nodes) node.shiftClock(30 * 3_600_000);
-  await sim.sleep(62_000);
+  await cluster.sleep(62_000);
   using plain = new PlainConnection(defaultDatabase);
   plain.run("VACUUM");
 }

@@ -4,9 +4,10 @@ import { checks } from "./checks.ts";
 import { events } from "./events.ts";
 import { libraryPaths } from "./library-paths.ts";
 import { libsqlPaths } from "./libsql-paths.ts";
-import { rqlitePaths } from "./rqlite-paths.ts";
+import { rqlitePaths, sendFailingRival } from "./rqlite-paths.ts";
 import { Statements } from "./statements.ts";
 import { defaultDatabase, type Feature, featureNames, namedDatabases, type Path, type Step, several } from "./step.ts";
+import type { World } from "./world.ts";
 
 export const paths: Readonly<Record<string, Path>> = {
   ...rqlitePaths,
@@ -27,9 +28,10 @@ const chances: Partial<Record<Feature, number>> = { followers: 0.25, "little mem
 const racingPaths = ["execute", "pipeline", "interactive transaction", "stream with temporary objects"] as const;
 const stepsPerHistory = 400;
 
-export function drawHistory(seed: number): History {
+/** Draws a history with none of the features in `without`. */
+export function drawHistory(seed: number, without: readonly Feature[] = []): History {
   const rng = new Rng(seed, "history");
-  const features = featureNames.filter((name) => rng.chance(chances[name] ?? 0.45));
+  const features = featureNames.filter((name) => rng.chance(chances[name] ?? 0.45) && !without.includes(name));
   const statements = new Statements(rng, {
     hasVirtualTables: rng.chance(0.5),
     hasTriggers: rng.chance(0.6),
@@ -74,3 +76,21 @@ export function drawHistory(seed: number): History {
   for (const database of databases) for (const name of Object.keys(checks)) steps.push(stepOf(name, database));
   return { features, steps };
 }
+
+/** Runs a step on both sides. `prepare` runs first, unless the step is left out. */
+export async function takeStep(world: World, step: Step, prepare?: () => Promise<void>): Promise<void> {
+  const { needs, rival, draw, run } = present(paths[step.path], "the path exists");
+  // Shrinking may have removed what the step needs.
+  if (!world.databases.includes(step.database) || (needs && !world.has(needs)) || (draw && step.sqls.length === 0))
+    return;
+  world.cluster.coverage.hit(`path: ${step.path}`);
+  if (prepare !== undefined) await prepare();
+  await Promise.all([
+    rival === "failing" && step.rivalSqls.length > 0 && sendFailingRival(world, step, new Rng(step.seed, "rival")),
+    run(world, step, new Rng(step.seed, "step")),
+  ]);
+}
+
+/** Whether a transaction of this step could conflict with the sweeps of named databases, which write to the default one. */
+export const meetsSweeps = (world: World, { database }: Step): boolean =>
+  database === defaultDatabase && world.has("named databases");

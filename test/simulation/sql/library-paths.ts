@@ -34,7 +34,7 @@ const embedded =
   async (world, { database, sqls }, rng) => {
     using plain = world.plain(database, "libSQL");
     world.cluster.note(`the library, in the database ${database}:`);
-    await world.cluster.embedded(rng.pick(world.cluster.nodes), (root) =>
+    await world.cluster.withLibrary(rng.pick(world.cluster.nodes), (root) =>
       application({ world, plain, db: database === defaultDatabase ? root : root.database(database) }, sqls, rng),
     );
   };

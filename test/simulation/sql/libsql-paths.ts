@@ -88,7 +88,7 @@ async function overtaken(world: World, step: Step, rng: Rng): Promise<void> {
   if (!isOpen) return;
   const [ended = {}] = await ours.run(rng, [mayCommit ? "COMMIT" : "ROLLBACK"]);
   if (!mayCommit) return world.compare([ended], [{ sql: "ROLLBACK" }]);
-  world.sim.coverage.hit(hasFailed(ended) ? "overtaken transaction conflicted" : "overtaken transaction committed");
+  world.cluster.coverage.hit(hasFailed(ended) ? "overtaken transaction conflicted" : "overtaken transaction committed");
   if (isConflict(ended)) return;
   plain.refresh();
   const afterRival = plain.runInTransaction([...step.sqls, "COMMIT"]);
@@ -110,7 +110,7 @@ async function behindLock(world: World, { database, sqls, rivalSqls }: Step, rng
   const expected = plain.runAll(sqls);
   await rival.run(rng, ["BEGIN EXCLUSIVE"]);
   const waiting = ours.run(rng, sqlsOf(expected));
-  await world.sim.sleep(10);
+  await world.cluster.sleep(10);
   await sendInPieces(world, rival, ofRival, rng);
   world.compare(await waiting, expected);
 }
@@ -126,7 +126,7 @@ async function bulkInserts(world: World, { database }: Step, rng: Rng): Promise<
     const sql = `INSERT INTO bulk(client, line, n) VALUES ${lines.map((line) => `(${client}, ${line}, ${slowValue})`)}`;
     const hasTransaction = client % 2 === 0;
     if (hasTransaction) await stream.run(rng, ["BEGIN IMMEDIATE", "INSERT INTO bulk DEFAULT VALUES"]);
-    await world.sim.sleep(rng.random() * (hasTransaction ? 10 : 40));
+    await world.cluster.sleep(rng.random() * (hasTransaction ? 10 : 40));
     const [{ lastId = 0 } = {}, committed = {}] = await stream.run(rng, hasTransaction ? [sql, "COMMIT"] : [sql]);
     const query = `SELECT id, line FROM bulk WHERE client = ${client}`;
     const rows = isConflict(committed) ? [] : lines.map((line) => [lastId - lines.length + 1 + line, line]);

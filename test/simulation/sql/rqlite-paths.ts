@@ -221,7 +221,7 @@ async function amongTimeouts(world: World, { database, sqls }: Step, rng: Rng): 
 function sometimes(name: string, feature: Feature, other: Path["run"], usual: Path["run"]): Path["run"] {
   return (world, step, rng) => {
     if (!world.has(feature) || step.seed % 4 !== 0) return usual(world, step, rng);
-    world.sim.coverage.hit(`path: ${name}`);
+    world.cluster.coverage.hit(`path: ${name}`);
     return other(world, step, rng);
   };
 }

@@ -1,9 +1,11 @@
-import { type Simulation, Violation } from "../harness/simulation.ts";
+import type { Rng } from "../../support/rng.ts";
+import { Violation } from "../harness/simulation.ts";
 import { type Answer, differingPart, type Expected, hasFailed, shownBeside } from "./answer.ts";
-import { Cluster } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
 import { maskFor } from "./differences.ts";
 import type { LibsqlStream } from "./libsql-stream.ts";
 import { PlainConnection, putFile } from "./plain-sqlite.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 import { defaultDatabase, type Feature, namedDatabases } from "./step.ts";
 
 /** quolite's backup of a database, with plain SQLite's files of all databases at that time. */
@@ -20,7 +22,6 @@ export function urlOf(route: string, database: string, ...parameters: readonly (
 
 /** Both sides of a comparison, and what clients keep from one step to the next. The maps' keys are databases. */
 export class World {
-  readonly sim: Simulation;
   readonly features: readonly Feature[];
   readonly cluster: Cluster;
   readonly databases: readonly string[];
@@ -37,11 +38,25 @@ export class World {
   /** Number of statements whose outcomes were compared. */
   statementCount = 0;
 
-  constructor(sim: Simulation, features: readonly Feature[]) {
-    this.sim = sim;
+  constructor(cluster: Cluster, features: readonly Feature[]) {
     this.features = features;
-    this.cluster = new Cluster(sim, features);
+    this.cluster = cluster;
     this.databases = [defaultDatabase, ...(this.has("named databases") ? namedDatabases : [])];
+  }
+
+  /** The cluster, for the steps that only a simulation can take. */
+  get simulated(): SimulatedCluster {
+    if (this.cluster instanceof SimulatedCluster) return this.cluster;
+    throw new Error("this step needs the simulator");
+  }
+
+  /** Starts the nodes, and creates the databases on both sides. */
+  async start(rng: Rng): Promise<void> {
+    for (const node of this.cluster.nodes) await this.cluster.start(node);
+    for (const database of this.databases) {
+      putFile(database);
+      if (database !== defaultDatabase) await this.cluster.fetch(rng, `/databases/${database}`);
+    }
   }
 
   has(feature: Feature): boolean {
@@ -65,7 +80,7 @@ export class World {
       const masked = maskFor(sql, answer, this.features);
       const part = differingPart(masked(answer), masked(plain));
       this.statementCount++;
-      this.sim.coverage.hit(hasFailed(plain) ? "statement failed" : "statement succeeded");
+      this.cluster.coverage.hit(hasFailed(plain) ? "statement failed" : "statement succeeded");
       if (part === null) continue;
       const sides = [`${subject}: ${shownBeside(answer, plain)}`, `plain SQLite: ${shownBeside(plain, answer)}`];
       throw new Violation(`${subject} agrees with plain SQLite (${part})`, [sql, ...sides].join("\n"));
@@ -87,10 +102,5 @@ export class World {
       this.streams.get(database)?.plain[Symbol.dispose]();
       this.streams.delete(database);
     }
-  }
-
-  close(): void {
-    this.abandonStreams();
-    this.cluster.close();
   }
 }
