@@ -4,7 +4,7 @@
  */
 import { decodeContinuation, parseJson } from "../../base/mod.ts";
 import { type BodyFormat, isHrana } from "../results/mod.ts";
-import { beginsWith, statementRanges } from "../words/mod.ts";
+import { beginsWith, statementRanges, tokensOf, wordOf } from "../words/mod.ts";
 import { joinBatch, lengthBytes, splitBatch } from "./batch.ts";
 import { decodeBaton } from "./hrana-stream.ts";
 import { type KnownSchema, sqlSummary } from "./sql-summary.ts";
@@ -18,6 +18,7 @@ const shownMax = 1024;
 const unknownSql = "(unknown SQL)";
 const encoder = new TextEncoder();
 const isSchemaChange = beginsWith("create", "alter", "drop");
+const beforeName = /^(?:create|alter|drop|temp|temporary|unique|virtual|table|index|view|trigger|if|not|exists)$/;
 
 /** A string, which may lack its end, a whole number, or a sign. */
 const jsonToken = /"((?:[^"\\]|\\[^u]|\\u\w{4})*)"?|\d+|[[\]{}:,]/g;
@@ -92,22 +93,23 @@ export function bodySummary(format: BodyFormat | null, body: Uint8Array, schema?
 }
 
 /**
- * Returns a body's first schema change for a log, up to its first value. SQLite has not accepted this SQL, and after a misplaced
- * quote, values can't be told from names.
+ * Returns a body's first schema change for a log, up to the name of its object. SQLite has not accepted this SQL, and after a
+ * misplaced quote, values can't be told from names.
  */
 export function schemaChangeSummary(format: BodyFormat | null, body: Uint8Array): string {
   for (const text of format === null ? [] : textsOf(format, body.subarray(0, bodyHeadBytes))) {
     for (const range of statementRanges(text)) {
       const sql = text.slice(...range);
-      if (isSchemaChange(sql)) return summaryToFirstValue(sql);
+      if (isSchemaChange(sql)) return summaryToName(sql);
     }
   }
   return unknownSql;
 }
 
-function summaryToFirstValue(sql: string): string {
-  const whole = sqlSummary(encoder.encode(sql));
-  // A summary has a question mark for each value.
-  const valueAt = whole.indexOf("?");
-  return valueAt < 0 || valueAt === whole.length - 1 ? whole : `${whole.slice(0, valueAt + 1)}…`;
+function summaryToName(sql: string): string {
+  const tokens = tokensOf(sql);
+  let nameAt = tokens.findIndex((token) => !beforeName.test(wordOf(token)));
+  if (tokens[nameAt + 1]?.text === ".") nameAt += 2;
+  const summary = sqlSummary(encoder.encode(sql.slice(0, tokens[nameAt]?.end)));
+  return nameAt >= 0 && nameAt < tokens.length - 1 ? `${summary} …` : summary;
 }

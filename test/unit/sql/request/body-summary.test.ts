@@ -34,17 +34,17 @@ test("a body shows its first three statements, or else its BEGIN", () => {
 
 test.for([
   [["DROP TABLE coupons"], "DROP TABLE coupons"],
-  [["BEGIN; SELECT 'secret'; CREATE INDEX i ON t(a); DROP TABLE u"], "CREATE INDEX i ON t(a)"],
-  [["CREATE TABLE t(a)", "INSERT INTO t VALUES('O'Brien', 'secret')"], "CREATE TABLE t(a)"],
-  [["CREATE TABLE t(a); INSERT INTO t VALUES(secret)"], "CREATE TABLE t(a)"],
-  [["SELECT 'O'Brien', 'secret'", "ALTER TABLE t ADD b DEFAULT 'secret'"], "ALTER TABLE t ADD b DEFAULT ?"],
-  [["CREATE TABLE t AS SELECT 'O'Brien', 'secret'"], "CREATE TABLE t AS SELECT ?…"],
-  [["CREATE TABLE t AS SELECT 'dogs' bone', 'secret', 'cats' milk'"], "CREATE TABLE t AS SELECT ?…"],
-  [['CREATE TABLE t AS SELECT "5" nail", "secret"'], "CREATE TABLE t AS SELECT ?…"],
-  [
-    ["CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 'it's secret'; END"],
-    "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT ?…",
-  ],
-] as const)("a log shows only the first schema change of %j, up to its first value", ([statements, logged]) => {
+  [['DROP TABLE IF EXISTS main."my orders";'], 'DROP TABLE IF EXISTS main."my orders"'],
+  [["BEGIN; SELECT 'secret'; CREATE UNIQUE INDEX i ON t(a); DROP TABLE u"], "CREATE UNIQUE INDEX i …"],
+  [["CREATE TABLE t(a)", "INSERT INTO t VALUES('O'Brien', 'secret')"], "CREATE TABLE t …"],
+  [["DROP TABLE t; INSERT INTO t VALUES(secret)"], "DROP TABLE t"],
+  [["SELECT 'O'Brien', 'secret'", "ALTER TABLE t ADD b DEFAULT 'secret'"], "ALTER TABLE t …"],
+  [["CREATE TABLE t AS SELECT 'dogs' bone', 'secret', 'cats' milk'"], "CREATE TABLE t …"],
+  [["CREATE TABLE t(a DEFAULT ‘secret’, b DEFAULT $$secret$$)"], "CREATE TABLE t …"],
+  [["CREATE TABLE 't(a DEFAULT secret)"], "CREATE TABLE ?"],
+  [["CREATE USER bob WITH PASSWORD secret"], "CREATE USER …"],
+  [["DROP TABLE t # secret"], "DROP TABLE t …"],
+  [["DROP TABLE"], "DROP TABLE"],
+] as const)("a log shows only the first schema change of %j, up to its name", ([statements, logged]) => {
   expect(schemaChangeSummary("json", json(statements))).toBe(logged);
 });
