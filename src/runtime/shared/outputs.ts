@@ -26,6 +26,8 @@ const sharedFileMode = 0o644;
 const isWindows = process.platform === "win32";
 const copyBytes = 256 * 1024;
 const linksMax = 40;
+/** Both copies of the header of `-shm` (sqlite.org/walformat.html §2.1). */
+const walIndexHeaderBytes = 96;
 /** A draft's name begins with this many characters of the file's, so that it fits into 255 bytes. */
 const nameCharsMax = 50;
 /** How a system refuses an operation, as opposed to failing at it. */
@@ -176,21 +178,29 @@ function takeIdentity(path: string, { uid, gid, mode }: fs.Stats): void {
 }
 
 /**
- * SQLite would apply an old WAL or journal to the new contents. Emptying them works in a read-only directory too, and keeps a connection
- * that is still open from applying them when it closes. The index `-shm` is harmless without them, and may be mapped into memory.
+ * SQLite would apply an old WAL or journal to the new contents, and an open connection would mix them with its cached pages. With a blank
+ * header in `-shm`, it drops those pages and reads the WAL anew. It must go on sharing both files with later connections, so they stay if they can.
  */
 function discardCompanions(files: Files, path: string): void {
   for (const ending of databaseCompanions) {
     const stats = entryAt(path + ending);
     if (!stats?.isFile()) continue;
-    const isHarmless =
-      ending === "-shm" || stats.size === 0 || unless([...refusals, "ENOENT"], () => empty(path + ending)) !== null;
-    unless(isHarmless ? refusals : [], () => files.remove(path + ending));
+    const isBlank = unless([...refusals, "ENOENT"], () => blank(path + ending)) !== null;
+    if (isBlank && ending !== "-journal" && files.exists(path)) continue;
+    unless(isBlank || ending === "-shm" || stats.size === 0 ? refusals : [], () => files.remove(path + ending));
   }
 }
 
-const empty = (path: string): void =>
-  fs.closeSync(fs.openSync(path, fs.constants.O_WRONLY | fs.constants.O_TRUNC | fs.constants.O_NOFOLLOW));
+/** The index `-shm` keeps its size, because it may be mapped into memory. */
+function blank(companion: string): void {
+  const file = fs.openSync(companion, fs.constants.O_WRONLY | fs.constants.O_NOFOLLOW);
+  try {
+    if (companion.endsWith("-shm")) fs.writeSync(file, new Uint8Array(walIndexHeaderBytes));
+    else fs.ftruncateSync(file);
+  } finally {
+    fs.closeSync(file);
+  }
+}
 
 class Draft implements DatabaseOutput {
   readonly isStdout: boolean;
@@ -239,12 +249,15 @@ class Draft implements DatabaseOutput {
 
   #fillFile(isDatabase: boolean): void {
     const { path } = this.#destination;
-    const prepare = (): void => (isDatabase ? discardCompanions(this.#files, path) : undefined);
+    const discard = (): void => (isDatabase ? discardCompanions(this.#files, path) : undefined);
     this.handle.dataSync();
     // The file may have appeared or vanished during the download.
-    if (this.#files.exists(path) || !this.#isBeside) this.#copyInPlace(prepare);
-    else {
-      prepare();
+    if (this.#files.exists(path) || !this.#isBeside) {
+      this.#copyInPlace(discard);
+      // A connection may have cached pages during the copy.
+      discard();
+    } else {
+      discard();
       this.#files.rename(this.#path, path);
     }
     this.#syncDir();

@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { saveBody, saveText } from "../../../src/core/cli/shell/shell-files.ts";
 import { FileError } from "../../../src/core/ports/mod.ts";
@@ -143,7 +144,7 @@ describe.skipIf(process.platform === "win32")("a download into an existing file"
 
   const companions = { "file-wal": "stale", "file-shm": "stale", "file-journal": "stale" };
   test.each([
-    ["a database discards", "SQLite format 3\0".padEnd(512, "\0"), {}],
+    ["a database blanks", "SQLite format 3\0".padEnd(512, "\0"), { "file-wal": "", "file-shm": "\0".repeat(96) }],
     ["a dump keeps", "BEGIN TRANSACTION; COMMIT;", companions],
   ])("%s the files that SQLite would take for its WAL and journal", async (_, text, kept) => {
     const { dir, path } = oldFile();
@@ -155,6 +156,28 @@ describe.skipIf(process.platform === "win32")("a download into an existing file"
       body: new Blob([text]).stream(),
     });
     expect(contentsOf(dir)).toEqual({ file: text, ...kept });
+  });
+
+  test("a connection to the old database reads the new one, and leaves it intact when it writes", () => {
+    const { dir } = oldFile();
+    const create = (name: string, rows: number): DatabaseSync => {
+      const db = new DatabaseSync(join(dir, name));
+      db.exec(`PRAGMA journal_mode=WAL; CREATE TABLE t(a);
+        WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${rows}) INSERT INTO t SELECT zeroblob(100) FROM n`);
+      return db;
+    };
+    const stateOf = (db: DatabaseSync): unknown =>
+      db.prepare("SELECT (SELECT count(*) FROM t) AS count, * FROM pragma_integrity_check").get();
+    create("new.db", 500).close();
+    using held = create("old.db", 100);
+    const output = outputs.replace(join(dir, "old.db"));
+    output.append(fs.readFileSync(join(dir, "new.db")));
+    output.finish(true);
+    output.close();
+    expect(stateOf(held)).toEqual({ count: 500, integrity_check: "ok" });
+    held.exec("INSERT INTO t VALUES(1)");
+    using other = new DatabaseSync(join(dir, "old.db"));
+    expect(stateOf(other)).toEqual({ count: 501, integrity_check: "ok" });
   });
 
   test("Ctrl-C during the copy ends the process only when the file is whole", () => {
