@@ -206,7 +206,7 @@ COMMIT;`,
   expect(ran.stdout.split(`127.0.0.1:${port}> `).slice(1, -1)).toEqual(lines.map(([, printed]) => printed));
 });
 
-test("the shell loads a dump that drops sqlite_sequence, and runs it as a script for a user who may not load", async () => {
+test("the shell loads a dump that drops sqlite_sequence, and needs no permission to load for statistics", async () => {
   const tempDir = workspace();
   const users = [
     { username: "*", perms: ["ready", "status"] },
@@ -226,7 +226,11 @@ INSERT INTO "sqlite_sequence" ("name", "seq") VALUES ('box', '5'), ('tray', '7')
 ${table("tray")}
 -- end`;
   writeFileSync(join(tempDir, "dump.sql"), dump);
-  writeFileSync(join(tempDir, "seed.sql"), `INSERT INTO sqlite_sequence VALUES('later', 9);\n${table("later")}`);
+  const statistics = (name: string): string =>
+    `${table(name)}\nANALYZE sqlite_master;\nINSERT INTO sqlite_stat1 VALUES('${name}', NULL, '100');`;
+  writeFileSync(join(tempDir, "loose.sql"), statistics("loose"));
+  // After the first daily pass, every dump of the default database has such rows.
+  writeFileSync(join(tempDir, "own.sql"), `PRAGMA foreign_keys=OFF;\nBEGIN;\n${statistics("own")}\nCOMMIT;`);
   const [program = "", ...args] = rqliteIn(tempDir, "node");
   const shell = (user: string, lines: readonly string[]): string => {
     const input = [".mode csv", ...lines, ""].join("\n");
@@ -238,7 +242,7 @@ ${table("tray")}
   const loaded = shell("admin:a", loads);
   expect(loaded).not.toMatch(/err/i);
   expect(loaded.match(/box5 tray7\b/g)).toHaveLength(3);
-  const seeded = shell("writer:w", [".read seed.sql", counters]);
+  const seeded = shell("writer:w", [".read loose.sql", ".read own.sql", counters]);
   expect(seeded).not.toMatch(/err/i);
-  expect(seeded).toContain("box5 later9 tray7");
+  expect(seeded).toContain("box5 loose1 own1 tray7");
 });

@@ -5,7 +5,7 @@ import { isLooseDump } from "./dump-statements.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
 import { readScript } from "./script-file.ts";
-import { type ApiResponse, CommandError, levels, RefusedError, readAnswer, type Session, upload } from "./session.ts";
+import { type ApiResponse, CommandError, levels, readAnswer, type Session, upload } from "./session.ts";
 import { isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
 import { isCommand, isExit, splitScript } from "./statement-lines.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
@@ -100,17 +100,12 @@ async function boot(session: Session, file: string): Promise<void> {
 const isExportOfD1 = (text: string): boolean =>
   ["\n", "\r\n"].some((end) => text.startsWith(`PRAGMA defer_foreign_keys=TRUE;${end}CREATE TABLE `));
 
-/** Returns false if the user may not load, or if the dump is too large for one request. */
+/** Returns false if the node has refused the load. */
 async function loadWhole(session: Session, statements: readonly string[]): Promise<boolean> {
   await session.script.flush();
-  try {
-    for (const result of await session.run("load", [...session.script.settings, ...statements]))
-      session.printResult(result, "");
-    return true;
-  } catch (error) {
-    if (error instanceof RefusedError) return false;
-    throw error;
-  }
+  const results = await session.tryLoad([...session.script.settings, ...statements]);
+  for (const result of results ?? []) session.printResult(result, "");
+  return results !== null;
 }
 
 /** Runs the statements and commands of a file. Each begins a line, and may go on in the next ones. */

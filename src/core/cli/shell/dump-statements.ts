@@ -33,15 +33,25 @@ export const definesOwnTable = (text: string, code: string): boolean =>
 export const needsLoad = (text: string, code: string): boolean =>
   definesOwnTable(text, code) || dumped.test(code) || (/^(?:drop|insert into) /.test(code) && replacesOwnRows(text));
 
+/** Any request may insert these rows, which nearly every dump of a default database has. */
+export function insertsStatistics(text: string): boolean {
+  const statement = onOwnTable(text);
+  return statement?.verb === "insert" && statement.table === "sqlite_stat1";
+}
+
 /**
  * Whether a file replaces the rows of SQLite's own tables outside of a transaction. Its counters only come out right if one load sees all
- * of it. A file that has commands or queries, or that leaves a transaction open, is a script instead.
+ * of it. A file that has commands or queries, or that leaves a transaction open, is a script instead. So is one that only inserts counters,
+ * which is how people choose a table's first ID.
  */
 export function isLooseDump(texts: readonly string[]): boolean {
   if (!texts.some((text) => /sqlite_/i.test(text))) return false;
+  const statements = texts.flatMap(statementsOf);
+  const own = statements.flatMap((text) => onOwnTable(text) ?? []);
+  if (own.every(({ verb, table }) => table === "sqlite_sequence" && verb !== "create" && verb !== "drop")) return false;
   let isInTransaction = false;
   let isLoose = false;
-  for (const text of texts.flatMap(statementsOf)) {
+  for (const text of statements) {
     if (isWrite(text)) isLoose ||= !isInTransaction && replacesOwnRows(text);
     else if (firstWord(text) !== "analyze" && !/^pragma .*=/.test(codeOf(text))) {
       const verb = readTransactionVerb(encoder.encode(text));

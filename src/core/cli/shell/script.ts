@@ -1,6 +1,6 @@
 import { codeOf, nameOf, tokensOf } from "../../sql/words/mod.ts";
 import { CarriedRowId } from "./carried-row-id.ts";
-import { definesOwnTable, needsLoad } from "./dump-statements.ts";
+import { definesOwnTable, insertsStatistics, needsLoad } from "./dump-statements.ts";
 import { statementsOf } from "./statement-text.ts";
 import type { Json } from "./verbatim-json.ts";
 
@@ -32,6 +32,7 @@ interface ScriptRunner {
     sql: readonly string[],
     options?: readonly string[],
   ): Promise<readonly Json[]>;
+  tryLoad(sql: readonly string[]): Promise<readonly Json[] | null>;
   printResult(result: Json, sql: string): boolean;
   failResult(message: string): void;
   sayError(error: unknown): void;
@@ -128,7 +129,7 @@ export class Script {
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({}, text);
-    } else if (definesOwnTable(text, code)) await this.#runText([text], "load");
+    } else if (definesOwnTable(text, code)) await this.#runText([text], [text]);
     else if ((await this.#run([text])) && /^attach\b/.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
@@ -144,15 +145,14 @@ export class Script {
   /** Runs a transaction, which its first error undoes. */
   async #runTransaction({ statements, savepoint }: Transaction, isCommitted: boolean): Promise<void> {
     const codes = statements.map(codeOf);
-    const isDump = statements.some((text, at) => needsLoad(text, codes[at] ?? ""));
+    const dumped = statements.filter((text, at) => needsLoad(text, codes[at] ?? ""));
+    const isDump = dumped.length > 0;
     // One text has one result. A list has one for each statement, but no place for settings before its transaction.
     const isList = isCommitted && !isDump && this.#settings.size === 0 && codes.some((code) => returnsRows.test(code));
     // A ROLLBACK TO needs its savepoint.
     const listed =
       savepoint !== null && codes.some((code) => /^rollback\b/.test(code)) ? statements : statements.slice(1, -1);
-    const isDone = isList
-      ? await this.#run(listed, ["transaction"])
-      : await this.#runText(statements, isDump ? "load" : "execute");
+    const isDone = isList ? await this.#run(listed, ["transaction"]) : await this.#runText(statements, dumped);
     if (isDone === false || (isDone === true && !isCommitted)) this.#session.note("The transaction was rolled back.");
   }
 
@@ -166,11 +166,16 @@ export class Script {
     );
   }
 
-  /** Sends statements as one text, which ends at its first error. Returns the same as `#print`. */
-  #runText(statements: readonly string[], endpoint: "execute" | "load"): Promise<boolean | null> {
+  /** Sends statements as one text, which ends at its first error. It is a load if some of them are `dumped`. Returns the same as `#print`. */
+  #runText(statements: readonly string[], dumped: readonly string[]): Promise<boolean | null> {
+    const session = this.#session;
     // A statement may end with a comment.
     const text = [...this.settings, ...statements].join("\n;");
-    return this.#print([text], (sent) => this.#session.run(endpoint, sent));
+    return this.#print([text], async (sent) => {
+      if (!dumped.every(insertsStatistics)) return session.run("load", sent);
+      const loaded = dumped.length > 0 ? await session.tryLoad(sent) : null;
+      return loaded ?? session.run("execute", sent);
+    });
   }
 
   async #askWithRowId(texts: readonly string[], ask: Ask): Promise<readonly Json[]> {

@@ -67,7 +67,7 @@ export class CommandError extends Error {
 }
 
 /** The node has refused a request without running any of it. */
-export class RefusedError extends CommandError {}
+class RefusedError extends CommandError {}
 
 /** An answer that was read to its end. */
 export interface ApiResponse {
@@ -279,6 +279,16 @@ export class Session {
     const answer = await post(narrowestRoute(statements));
     this.#hasOnePermission = answer.status === 200;
     return resultsOf(answer);
+  }
+
+  /** Returns null if the user may not load, or if the statements are too large for one request. */
+  async tryLoad(statements: readonly string[]): Promise<readonly Json[] | null> {
+    try {
+      return await this.run("load", statements);
+    } catch (error) {
+      if (error instanceof RefusedError) return null;
+      throw error;
+    }
   }
 
   /** Prints the result of the statements in `sql`. Returns false if it is an error. */

@@ -3,6 +3,7 @@ import { isLooseDump, needsLoad } from "../../../../src/core/cli/shell/dump-stat
 import { codeOf } from "../../../../src/core/sql/words/mod.ts";
 
 const counter = "INSERT INTO sqlite_sequence VALUES('t', 7)";
+const drop = "DROP TABLE sqlite_sequence";
 
 test.each([
   ['DROP TABLE IF EXISTS "sqlite_sequence"', true],
@@ -18,13 +19,15 @@ test.each([
 });
 
 test.each([
-  [[counter], true],
+  [[counter], false],
+  [["CREATE TABLE sqlite_sequence(name,seq)", counter], true],
+  [["INSERT INTO sqlite_stat4 VALUES(1, 2, 3, 4, 5, 6)"], true],
   [["PRAGMA foreign_keys = false;", "-- table\nDROP TABLE sqlite_sequence;", "ANALYZE", "-- end"], true],
   [["DROP TABLE sqlite_sequence; BEGIN;", counter, "COMMIT"], true],
-  [["BEGIN", counter, "COMMIT"], false],
-  [[counter, "BEGIN", "DELETE FROM t"], false],
-  [[counter, "SELECT 1"], false],
-  [[counter, ".tables"], false],
+  [["BEGIN", drop, counter, "COMMIT"], false],
+  [[drop, "BEGIN", "DELETE FROM t"], false],
+  [[drop, "SELECT 1"], false],
+  [[drop, ".tables"], false],
   [["CREATE TABLE sqlite_sequence(name,seq)", "DELETE FROM sqlite_sequence"], false],
 ])("a file with %j goes to /db/load as a whole: %s", (texts, expected) => {
   expect(isLooseDump(texts)).toBe(expected);
