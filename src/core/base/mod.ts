@@ -74,4 +74,5 @@ export {
   tableActions,
 } from "./table-rules.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
+export { Turnover } from "./turnover.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";

@@ -12,6 +12,9 @@ interface IdleMemoryOptions {
   readonly isEmbedded: boolean;
   readonly isMemorySmall: boolean;
   readonly stopping: AbortSignal;
+  isLeader(): boolean;
+  /** Called once in each interval. See `Turnover`. */
+  expireCaches(): void;
   dropCaches(): void;
 }
 
@@ -25,8 +28,8 @@ const lightIntervalsMin = 60;
 const grownBytesMin = 16 * 1024 * 1024;
 
 /**
- * Gives memory back to the system once the process is idle. It goes by CPU time instead of requests, because that also covers
- * replication, serving threads and the direct calls of an embedding application.
+ * Gives memory back to the system once the process is idle, or the node has stopped leading, which takes most of its SQL away. Idleness
+ * goes by CPU time instead of requests, because that also covers replication, serving threads and the calls of an embedding application.
  */
 export class IdleMemory {
   readonly #timers: IdleMemoryPorts["timers"];
@@ -34,6 +37,7 @@ export class IdleMemory {
   readonly #options: IdleMemoryOptions;
   #cpuMs: number;
   #idleIntervals = 0;
+  #wasLeader = false;
   /** The least memory that the process has had since the caches were last dropped. */
   #leastBytes: number;
 
@@ -57,12 +61,16 @@ export class IdleMemory {
     const { intervalMs, stopping } = this.#options;
     if (stopping.aborted) return;
     this.#checkLater();
+    this.#options.expireCaches();
     const cpuMs = this.#system.cpuMs();
     this.#idleIntervals = cpuMs - this.#cpuMs < idleCpuShare * intervalMs ? this.#idleIntervals + 1 : 0;
     const { residentBytes } = this.#system.memory();
     this.#leastBytes = Math.min(this.#leastBytes, residentBytes);
     this.#cpuMs = cpuMs;
-    const isDue = this.#idleIntervals % lightIntervalsMin === idleIntervalsMin;
+    const isLeader = this.#options.isLeader();
+    const hasSteppedDown = this.#wasLeader && !isLeader;
+    this.#wasLeader = isLeader;
+    const isDue = hasSteppedDown || this.#idleIntervals % lightIntervalsMin === idleIntervalsMin;
     if (!isDue || residentBytes - this.#leastBytes < grownBytesMin) return;
     this.#leastBytes = residentBytes;
     this.#release(this.#options.isMemorySmall);

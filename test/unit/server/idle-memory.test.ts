@@ -7,7 +7,7 @@ import { VirtualTime } from "../cdc/virtual-time.ts";
 function started(kind = { isEmbedded: false, isMemorySmall: false }) {
   const time = new VirtualTime();
   const stopping = new AbortController();
-  const node = { cpuMs: 0, megabytes: 100, drops: 0, time, stopping };
+  const node = { cpuMs: 0, megabytes: 100, drops: 0, expiries: 0, isLeader: false, time, stopping };
   const process = {
     cpuMs: () => node.cpuMs,
     memory: () => ({ residentBytes: node.megabytes * 1e6, heapUsedBytes: 0, heapTotalBytes: 0 }),
@@ -16,7 +16,8 @@ function started(kind = { isEmbedded: false, isMemorySmall: false }) {
     node.drops++;
     node.megabytes = 110;
   };
-  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, ...kind, stopping: stopping.signal, dropCaches });
+  const hooks = { isLeader: () => node.isLeader, expireCaches: () => node.expiries++, dropCaches };
+  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, ...kind, stopping: stopping.signal, ...hooks });
   /** Lets intervals pass, in each of which the node uses this much CPU time. */
   const pass = async (intervals: number, cpuMs: number): Promise<void> => {
     for (let passed = 0; passed < intervals; passed++) {
@@ -62,5 +63,21 @@ test("a lightly loaded node drops its caches at most every ten minutes, and a st
   node.megabytes = 300;
   node.stopping.abort();
   await node.pass(70, 0);
+  expect(node.drops).toBe(1);
+});
+
+test("a busy node lets old entries expire, and drops its caches only when it stops leading", async () => {
+  watchCollections().mockImplementation(() => undefined);
+  const node = started();
+  node.megabytes = 300;
+  await node.pass(5, 1_000);
+  node.isLeader = true;
+  await node.pass(5, 1_000);
+  expect(node).toMatchObject({ expiries: 10, drops: 0 });
+  node.isLeader = false;
+  await node.pass(1, 1_000);
+  expect(node.drops).toBe(1);
+  node.megabytes = 400;
+  await node.pass(5, 1_000);
   expect(node.drops).toBe(1);
 });

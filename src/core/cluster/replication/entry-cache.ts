@@ -1,4 +1,4 @@
-import { freeIfLong, joinBytes, type LogIndex, logIndex, partitionPoint, type Term } from "../../base/mod.ts";
+import { freeIfLong, joinBytes, type LogIndex, logIndex, partitionPoint, type Term, Turnover } from "../../base/mod.ts";
 import type { EntryRange } from "../../consensus/raft/mod.ts";
 import type { EntryPayload } from "../../peers/transport/mod.ts";
 import type { EntryBatch, ImageEntry } from "../../storage/files/mod.ts";
@@ -24,6 +24,7 @@ export interface FoundEntries extends EntryPayload {
 /** Caches the leader's latest entries, so that replicating them needs no disk read. */
 export class EntryCache {
   readonly #logBytesMax: number;
+  readonly #turnover = new Turnover();
   #runs: Run[] = [];
   #logBytes = 0;
   /** Indexes of image entries. */
@@ -49,8 +50,15 @@ export class EntryCache {
     const { first, images, bytes } = batch;
     this.#runs.push({ first, last, term, ends, images, bytes, logBytes });
     this.#logBytes += logBytes;
+    this.#turnover.added(logBytes);
     for (const { index } of images) if (index <= last) this.#images.push(index);
-    if (this.#logBytes > this.#logBytesMax) this.#dropOldest();
+    // Evicts a quarter at once, because removing from the front of the array shifts all the rest.
+    if (this.#logBytes > this.#logBytesMax) this.#shrinkTo(this.#logBytesMax * 0.75);
+  }
+
+  /** Evicts the entries that were added before the previous call. */
+  expire(): void {
+    this.#shrinkTo(this.#turnover.endInterval());
   }
 
   clear(): void {
@@ -84,10 +92,9 @@ export class EntryCache {
     return { last, bytes: parts.length === 1 && whole !== undefined ? whole : joinBytes(parts), images };
   }
 
-  /** Evicts a quarter at once, because removing from the front of the array shifts all the rest. */
-  #dropOldest(): void {
+  #shrinkTo(keptBytes: number): void {
     let count = 0;
-    for (; this.#logBytes > this.#logBytesMax * 0.75 && count < this.#runs.length - 1; count++)
+    for (; this.#logBytes > keptBytes && count < this.#runs.length - 1; count++)
       this.#logBytes -= this.#runs[count]?.logBytes ?? 0;
     for (const { bytes } of this.#runs.splice(0, count)) freeIfLong(bytes);
     const oldest = this.#runs[0]?.first ?? 0;

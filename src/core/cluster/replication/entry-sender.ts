@@ -49,6 +49,10 @@ export class EntrySender {
     this.#cache.clear();
   }
 
+  expireCache(): void {
+    this.#cache.expire();
+  }
+
   send(message: Message): void {
     const waiting = this.#waiting.get(message.to);
     if (waiting === undefined) this.#sendOrRead(message);

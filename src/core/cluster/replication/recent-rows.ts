@@ -1,4 +1,4 @@
-import { type LogIndex, logIndex, partitionPoint } from "../../base/mod.ts";
+import { type LogIndex, logIndex, partitionPoint, Turnover } from "../../base/mod.ts";
 import type { EntryRows, RowPosition } from "../../storage/rows/mod.ts";
 
 /** Memory charged per entry on top of its changes. */
@@ -8,6 +8,7 @@ const noChanges = new Uint8Array(0);
 /** In-memory row changes of the latest entries: all uncommitted ones, and committed ones up to a size limit. */
 export class RecentRows {
   readonly #bytesMax: number;
+  readonly #turnover = new Turnover();
   #committed: EntryRows[] = [];
   /** Number of evicted entries at the start of `#committed`. They are removed in bulk, to avoid shifting the array each time. */
   #dropped = 0;
@@ -37,10 +38,16 @@ export class RecentRows {
       count++;
       this.#committed.push(entry);
       this.#bytes += bytesOf(entry);
+      this.#turnover.added(bytesOf(entry));
     }
     if (count === 0) return;
     this.#ahead.splice(0, count);
-    this.#shrink();
+    this.#shrinkTo(this.#bytesMax);
+  }
+
+  /** Evicts the entries that were committed before the previous call. */
+  expire(): void {
+    this.#shrinkTo(this.#turnover.endInterval());
   }
 
   /** Forgets all committed entries, so that only those after `after` are known from now on. */
@@ -58,8 +65,8 @@ export class RecentRows {
     return this.#committed[partitionPoint(this.#dropped, this.#committed.length, isBefore)] ?? "none";
   }
 
-  #shrink(): void {
-    while (this.#bytes > this.#bytesMax) {
+  #shrinkTo(keptBytes: number): void {
+    while (this.#bytes > keptBytes) {
       const oldest = this.#committed[this.#dropped];
       if (oldest === undefined) break;
       this.#bytes -= bytesOf(oldest);

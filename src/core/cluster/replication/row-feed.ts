@@ -118,6 +118,10 @@ export class RowFeed implements RowChanges {
     for (const listener of this.#listeners) listener();
   }
 
+  expireCache(): void {
+    this.#recent.expire();
+  }
+
   /** A snapshot from a peer was installed at `index`, without the log before it. */
   installed(index: LogIndex): void {
     this.#installedIndex = index;

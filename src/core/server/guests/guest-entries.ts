@@ -1,4 +1,4 @@
-import { joinBytes, type LogIndex, logIndex } from "../../base/mod.ts";
+import { joinBytes, type LogIndex, logIndex, Turnover } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 
@@ -31,6 +31,7 @@ export class GuestEntries {
   readonly #cacheBytesMax: number;
   /** In the order in which they were read. */
   readonly #cache = new Map<number, CachedEntry>();
+  readonly #turnover = new Turnover();
   #cacheBytes = 0;
   #lastRead: Promise<unknown> = Promise.resolve();
 
@@ -54,6 +55,11 @@ export class GuestEntries {
       parts.push(entry.bytes);
     }
     return { count: parts.length, bytes: joinBytes(parts) };
+  }
+
+  /** Evicts the entries that were read before the previous call. */
+  expire(): void {
+    this.#evictBeyond(this.#turnover.endInterval());
   }
 
   clear(): void {
@@ -84,6 +90,7 @@ export class GuestEntries {
       const entry = { bytes: isImage ? null : batch.bytes.slice(end - size, end), logBytes: batch.sizes[nth] ?? size };
       this.#cache.set(index, entry);
       this.#cacheBytes += memoryOf(entry);
+      this.#turnover.added(memoryOf(entry));
     }
     return end;
   }

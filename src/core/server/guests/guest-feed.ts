@@ -79,6 +79,10 @@ export class GuestFeed {
     this.#bulkReads.wake();
   }
 
+  expireCache(): void {
+    this.#entries.expire();
+  }
+
   left(guest: Guest): void {
     this.#copies.end(guest);
     if (this.#context.guests() === 0) this.#entries.clear();

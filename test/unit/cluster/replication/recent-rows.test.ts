@@ -18,3 +18,22 @@ test.skipIf(cannotCollect)(
     expect(recent.next({ index: logIndex(5), row: 0 })).toMatchObject({ index: 6, changes: { length: 10_000 } });
   },
 );
+
+test("row changes expire after a whole interval, except for the last megabyte", () => {
+  const recent = new RecentRows(32e6);
+  const commit = (first: number, last: number): void => {
+    for (let index = first; index <= last; index++)
+      recent.logged([{ index: logIndex(index), timeMs: 0, changes: new Uint8Array(100_000) }]);
+    recent.commit(logIndex(last));
+  };
+  const oldest = (): number =>
+    Array.from({ length: 100 }, (_, index) => recent.next({ index: logIndex(index), row: 0 })).findIndex(Boolean) + 1;
+  commit(1, 50);
+  recent.expire();
+  expect(oldest()).toBe(1);
+  commit(51, 80);
+  recent.expire();
+  expect(oldest()).toBe(51);
+  recent.expire();
+  expect(oldest()).toBe(71);
+});
