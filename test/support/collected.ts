@@ -19,3 +19,15 @@ export function watchCollections() {
   onTestFinished(() => collect.mockRestore());
   return collect;
 }
+
+/** The real collector, even while `watchCollections` replaces it. */
+const { collect } = garbage;
+
+/** Returns the size of this thread's objects and buffers, without garbage. */
+export function liveBytes(): number {
+  // The second collection waits until the buffers of the first are free.
+  collect("all");
+  collect("all");
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}

@@ -1,7 +1,13 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { decodeKeyRecord, decodeReplies, type EntryReplies, isReceipt } from "../../storage/log/mod.ts";
+import {
+  decodeKeyRecord,
+  decodeReplies,
+  type EntryReplies,
+  isReceipt,
+  type LoggedReply,
+} from "../../storage/log/mod.ts";
 import type { KnownWrites, RecentWrite, RequestContext } from "../local/mod.ts";
 import { ReceiptTable } from "./receipt-table.ts";
 
@@ -21,6 +27,21 @@ const overheadBytes = 128;
 const givenBytesMax = 1024;
 
 /**
+ * A write in the log, with one character in `text` for each byte of its response. That takes a third of the memory of a `RecentWrite`, whose
+ * response has a buffer of its own. `kind` is null if the response was too long.
+ */
+interface LoggedWrite extends Pick<RecentWrite, "forwardId" | "index"> {
+  readonly kind: NonNullable<LoggedReply["response"]>["kind"] | null;
+  readonly text: string;
+}
+
+interface GivenWrite extends RecentWrite {
+  readonly answer: Extract<RecentWrite["answer"], { type: "given" }>;
+}
+
+type KeptWrite = LoggedWrite | GivenWrite;
+
+/**
  * Deduplication cache: the most recent idempotent writes in this node's log, plus replies to writes that changed nothing. A retry is looked
  * up here to find out whether it has already been applied.
  */
@@ -28,7 +49,7 @@ export class RecentWrites implements KnownWrites {
   readonly receipts: ReceiptTable;
   readonly #limits: RecentWritesLimits;
   /** In insertion order, oldest first. */
-  readonly #byForwardId = new Map<bigint, RecentWrite>();
+  readonly #byForwardId = new Map<bigint, KeptWrite>();
   /** One iterator serves all evictions, because a new one would have to skip the deleted slots each time. */
   #oldest = this.#byForwardId.values();
   readonly #waiting = new Set<{ readonly index: LogIndex; decided(isCommitted: boolean): void }>();
@@ -51,7 +72,9 @@ export class RecentWrites implements KnownWrites {
   }
 
   find(forwardId: bigint): RecentWrite | null {
-    return this.#byForwardId.get(forwardId) ?? null;
+    const write = this.#byForwardId.get(forwardId);
+    if (write === undefined) return null;
+    return "answer" in write ? write : unpack(write);
   }
 
   /** Resolves with true once the write is committed, or with false if its entry is truncated. */
@@ -66,15 +89,14 @@ export class RecentWrites implements KnownWrites {
       for (const { forwardId, response } of decodeReplies(bytes) ?? [])
         if (response !== null && isReceipt(response.bytes))
           this.receipts.logged(decodeKeyRecord(forwardId, index, response.bytes));
-        else this.#remember({ forwardId, index, answer: { type: "logged", response } });
+        else this.#remember(pack(forwardId, index, response));
     for (const { index, image } of frames) if (image !== null) this.receipts.replaced(index);
   }
 
   /** Forgets the writes in the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
     this.receipts.cut(from);
-    for (const write of this.#byForwardId.values())
-      if (write.answer.type === "logged" && write.index >= from) this.#drop(write);
+    for (const write of this.#byForwardId.values()) if ("text" in write && write.index >= from) this.#drop(write);
     for (const wait of this.#waiting) if (wait.index >= from && this.#waiting.delete(wait)) wait.decided(false);
   }
 
@@ -92,12 +114,14 @@ export class RecentWrites implements KnownWrites {
   given(forwardId: bigint, reply: Reply, isEssential = false): void {
     if (this.#byForwardId.has(forwardId)) return;
     const isKept = isEssential || reply.type !== "json" || reply.body.length <= givenBytesMax;
+    // The body may be a view of a buffer with the results of its whole group.
+    const kept = isKept && reply.type === "json" ? { ...reply, body: reply.body.slice() } : reply;
     // An upper bound: when the write arrived, the commit index was below this.
     const index = logIndex(this.#committed + 1);
-    this.#remember({ forwardId, index, answer: { type: "given", reply: isKept ? reply : null } });
+    this.#remember({ forwardId, index, answer: { type: "given", reply: isKept ? kept : null } });
   }
 
-  #remember(write: RecentWrite): void {
+  #remember(write: KeptWrite): void {
     const { forwardId } = write;
     const former = this.#byForwardId.get(forwardId);
     if (former !== undefined) this.#drop(former);
@@ -111,13 +135,24 @@ export class RecentWrites implements KnownWrites {
     }
   }
 
-  #drop(write: RecentWrite): void {
+  #drop(write: KeptWrite): void {
     this.#byForwardId.delete(write.forwardId);
     this.#bytes -= bytesOf(write);
   }
 }
 
-function bytesOf({ answer }: RecentWrite): number {
-  if (answer.type === "logged") return overheadBytes + (answer.response?.bytes.length ?? 0);
-  return overheadBytes + (answer.reply?.type === "json" ? answer.reply.body.length : 0);
+function pack(forwardId: bigint, index: LogIndex, response: LoggedReply["response"]): LoggedWrite {
+  if (response === null) return { forwardId, index, kind: null, text: "" };
+  return { forwardId, index, kind: response.kind, text: Reflect.apply(String.fromCharCode, null, response.bytes) };
+}
+
+function unpack({ forwardId, index, kind, text }: LoggedWrite): RecentWrite {
+  const response = kind && { kind, bytes: Uint8Array.from(text, (character) => character.charCodeAt(0)) };
+  return { forwardId, index, answer: { type: "logged", response } };
+}
+
+function bytesOf(write: KeptWrite): number {
+  if ("text" in write) return overheadBytes + write.text.length;
+  const { reply } = write.answer;
+  return overheadBytes + (reply?.type === "json" ? reply.body.length : 0);
 }

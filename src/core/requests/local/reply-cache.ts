@@ -31,8 +31,10 @@ export class ReplyCache {
     reply.then(
       (answer) => {
         if (answer.type !== "json") return;
-        if (answer.body.length > answerBytesMax) request.reply = null;
-        else request.bytes = answer.body.length;
+        const isKept = answer.body.length <= answerBytesMax;
+        // The body may be a view of a buffer with the results of other requests.
+        request.reply = isKept ? Promise.resolve(copyOf(answer)) : null;
+        request.bytes = isKept ? answer.body.length : 0;
         if (this.#ended.get(baton) === request) this.#endedGrew(request.bytes);
       },
       () => {

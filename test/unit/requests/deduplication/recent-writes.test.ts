@@ -3,6 +3,7 @@ import { logIndex } from "../../../../src/core/base/mod.ts";
 import { RecentWrites } from "../../../../src/core/requests/deduplication/recent-writes.ts";
 import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
+import { cannotCollect, liveBytes } from "../../../support/collected.ts";
 
 const clock = { nowMs: () => 0, monotonicMs: () => 0 };
 
@@ -119,4 +120,29 @@ describe("the final reply to a write that is not in the log", () => {
     recent.given(2n, reply);
     expect([recent.covers(logIndex(10)), recent.covers(logIndex(11))]).toEqual([false, true]);
   });
+});
+
+test("a logged response comes back byte for byte", () => {
+  const recent = new RecentWrites(start, clock);
+  const response = { kind: "text", bytes: Uint8Array.from({ length: 1024 }, (_, at) => at % 256) } as const;
+  recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ forwardId: 1n, response }]) }]);
+  expect(recent.find(1n)?.answer).toEqual({ type: "logged", response });
+});
+
+test.skipIf(cannotCollect)("50,000 logged writes with ordinary responses take less than the limit of 16 MiB", () => {
+  const recent = new RecentWrites(start, clock);
+  const bytesBefore = liveBytes();
+  for (let id = 1; id <= 50_000; id++) recent.logged([entry(start + id, [id], 50)]);
+  expect(liveBytes() - bytesBefore).toBeLessThan(16 * 1024 * 1024);
+  expect(recent.covers(start)).toBe(true);
+});
+
+test("a cached reply doesn't hold on to the other results of its group", () => {
+  const recent = new RecentWrites(start, clock);
+  const body = new Uint8Array(2_000_000).fill(7).subarray(100, 103);
+  recent.given(1n, { type: "json", body, failure: null });
+  expect(recent.find(1n)?.answer).toMatchObject({
+    reply: { body: Uint8Array.of(7, 7, 7) },
+  });
+  expect(recent.find(1n)).toHaveProperty("answer.reply.body.buffer.byteLength", 3);
 });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { garbage, requestId } from "../../../../src/core/base/mod.ts";
+import { requestId } from "../../../../src/core/base/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { ResultPacker } from "../../../../src/core/storage/work/mod.ts";
-import { cannotCollect, watchCollections } from "../../../support/collected.ts";
+import { cannotCollect, liveBytes, watchCollections } from "../../../support/collected.ts";
 import { firstInCi } from "../../../support/variants.ts";
 import { startSqlite, TestDatabase } from "./database.ts";
 
@@ -20,16 +20,6 @@ const bodies = {
 };
 
 const bodyIn = (format: keyof typeof bodies): Uint8Array => new TextEncoder().encode(JSON.stringify(bodies[format]()));
-const { collect } = garbage;
-
-/** Returns the bytes of all objects and buffers that are in use. */
-function usedBytes(): number {
-  // The second collection waits until the buffers of the first are free.
-  collect("all");
-  collect("all");
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
-}
 
 test.skipIf(cannotCollect).each(firstInCi(["pipeline", "json"] as const))(
   "running a long %s body retains no memory per statement, and doesn't copy the response",
@@ -39,12 +29,12 @@ test.skipIf(cannotCollect).each(firstInCi(["pipeline", "json"] as const))(
     const body = bodyIn(format);
     // Until then the stack holds the body's objects.
     await new Promise(setImmediate);
-    const beforeBytes = usedBytes();
+    const beforeBytes = liveBytes();
     let [collections, grownBytes] = [0, 0];
     // The last collection comes near the end of the statements.
     watchCollections().mockImplementation(() => {
       collections++;
-      grownBytes = usedBytes() - beforeBytes;
+      grownBytes = liveBytes() - beforeBytes;
     });
     const parsed = parseBody(format, body, { parseBytesMax: 2 ** 30 });
     if (!parsed.ok) throw new Error(parsed.error);
@@ -75,9 +65,9 @@ test.skipIf(cannotCollect)("the errors of a libSQL batch retain no memory after 
     expect(database.run("execute", parsed.value, {}, "alone").type).toBe("done");
   };
   run(100);
-  const beforeBytes = usedBytes();
+  const beforeBytes = liveBytes();
   run(20_000);
   await new Promise(setImmediate);
-  expect(usedBytes() - beforeBytes).toBeLessThan(2 * 1024 * 1024);
+  expect(liveBytes() - beforeBytes).toBeLessThan(2 * 1024 * 1024);
   database.close();
 });
