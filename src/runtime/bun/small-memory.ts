@@ -1,9 +1,11 @@
 import { dlopen, ptr } from "bun:ffi";
 import { existsSync, readdirSync, readlinkSync } from "node:fs";
 import process from "node:process";
-import { planMemory } from "../../core/base/mod.ts";
+import { type MemoryPlan, planMemory } from "../../core/base/mod.ts";
 import { memoryLimitBytes } from "../shared/mod.ts";
-import { isCompiled } from "./executable.ts";
+import { isAheadOfTime, isCompiled } from "./executable.ts";
+
+type SettingsBySize = Readonly<Record<MemoryPlan["jscSettings"], Readonly<Record<string, string>>>>;
 
 const commonSettings = {
   // Each thread collects after a fixed number of bytes, because its heap would otherwise grow in proportion to SQLite's memory.
@@ -16,11 +18,35 @@ const commonSettings = {
   BUN_JSC_maxNumWasmFastMemories: "48",
 };
 /**
+ * JavaScriptCore counts the executable's 60 MB as used memory, so in a small cgroup it always sees more than 80 % in use and makes
+ * every collection a full one. A threshold of 1 turns that off.
+ */
+const smallSettings = {
+  ...commonSettings,
+  BUN_JSC_criticalGCMemoryThreshold: "1",
+  BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024),
+};
+const leanSettings = {
+  ...smallSettings,
+  BUN_JSC_gcMaxHeapSize: String(4 * 1024 * 1024),
+  // The allocator would hold on to 18 MB of freed buffers.
+  MIMALLOC_PURGE_DELAY: "0",
+  // Garbage piles up during a concurrent collection.
+  BUN_JSC_numberOfGCMarkers: "1",
+  BUN_JSC_useConcurrentGC: "0",
+};
+const collectorSettings: SettingsBySize = {
+  tiny: leanSettings,
+  lean: leanSettings,
+  small: smallSettings,
+  ample: commonSettings,
+};
+
+/**
  * By default, a node with a few requests a second stays in the interpreters for minutes, and Bun discards its compiled code after
  * each pause. Compiling earlier costs about 10 MB. With still lower thresholds, the compilers delay the first requests.
  */
-const ampleSettings = {
-  ...commonSettings,
+const eagerCompilers = {
   BUN_IDLE_GC_SECONDS: "0",
   BUN_JSC_thresholdForJITSoon: "10",
   BUN_JSC_thresholdForJITAfterWarmUp: "50",
@@ -32,29 +58,12 @@ const ampleSettings = {
   // See `endStartupLater`.
   BUN_JSC_startupJITDeferralScale: "10",
 };
-/**
- * JavaScriptCore counts the executable's 60 MB as used memory, so in a small cgroup it always sees more than 80 % in use and makes
- * every collection a full one. A threshold of 1 turns that off.
- */
-const smallSettings = {
-  ...commonSettings,
-  BUN_JSC_criticalGCMemoryThreshold: "1",
-  BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024),
-};
-/**
- * Less compiled code and earlier collections save 8 MB during a large import. Optimizing SQLite's largest functions would briefly take
- * 25 MB at an unpredictable time, and the allocator would hold on to 18 MB of freed buffers.
- */
-const leanSettings = {
-  ...smallSettings,
-  BUN_JSC_gcMaxHeapSize: String(4 * 1024 * 1024),
+/** Less compiled code saves memory during a large import. */
+const leanCompilers = {
   BUN_JSC_useFTLJIT: "0",
   BUN_JSC_maximumInliningDepth: "1",
+  // Optimizing SQLite's largest functions would briefly take 25 MB at an unpredictable time.
   BUN_JSC_maximumOMGCandidateCost: "8000",
-  MIMALLOC_PURGE_DELAY: "0",
-  // Garbage piles up during a concurrent collection.
-  BUN_JSC_numberOfGCMarkers: "1",
-  BUN_JSC_useConcurrentGC: "0",
   // Compiling only the functions that stay hot saves 10 MB, and slows down the first few thousand requests.
   BUN_JSC_thresholdForJITSoon: "1000",
   BUN_JSC_thresholdForJITAfterWarmUp: "3000",
@@ -62,8 +71,14 @@ const leanSettings = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "20000",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "20000",
 };
-/** The optimizing JavaScript compiler takes 5 to 10 MB. SQLite is WASM, which has its own compiler. */
-const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
+/** Only for an executable with JIT compilers. */
+const compilerSettings: SettingsBySize = {
+  // The optimizing JavaScript compiler takes 5 to 10 MB. SQLite is WASM, which has its own compiler.
+  tiny: { ...leanCompilers, BUN_JSC_useDFGJIT: "0" },
+  lean: leanCompilers,
+  small: {},
+  ample: eagerCompilers,
+};
 
 /**
  * By default, the allocator sweeps the heap of each waiting thread every 100 ms, which causes a third of an idle node's wake-ups. Freed
@@ -108,11 +123,12 @@ function execKeepingDescriptors(path: string, args: string[], env: NodeJS.Proces
  */
 export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
-  const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
+  const names = Object.keys({ ...collectorSettings.tiny, ...compilerSettings.tiny });
+  const isSet = names.some((name) => name.startsWith("BUN_") && env[name] !== undefined);
   if (!isCompiled || isSet || process.platform !== "linux") return;
   const limitBytes = memoryLimitBytes();
   const { jscSettings } = planMemory(limitBytes);
-  const fitting = { tiny: tinySettings, lean: leanSettings, small: smallSettings, ample: ampleSettings }[jscSettings];
+  const fitting = { ...collectorSettings[jscSettings], ...(!isAheadOfTime && compilerSettings[jscSettings]) };
   const sweeps = limitBytes >= rareSweepsBytesMin ? rareSweeps : {};
   try {
     execKeepingDescriptors(execPath, [argv0, ...argv.slice(2)], { ...fitting, ...sweeps, ...env });
