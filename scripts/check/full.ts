@@ -111,6 +111,7 @@ const stressSteps: readonly Step[] = [
   script("128 MB of memory", "stress/small-machine"),
   script("encrypted backups in 128 MB", "stress/small-machine", "--encrypted"),
   script("greedy clients", "stress/greedy-clients"),
+  script("soak", "stress/soak", "--minutes=18", "--memory=200"),
   script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
   script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),
 ];

@@ -1,83 +1,111 @@
 /**
- * Sends a steady mix of work to a cluster, and prints the leader's memory each minute. Fails if the last third of the run needs a
- * quarter more than the second. `npm run stress -- soak [--minutes 60] [--runtime node] [--without vacuums,backups,…]`
+ * Sends a steady mix of work to three secured nodes with a guest, tenants and continuous backups, and prints their memory each minute.
+ * Fails if a node needs 5 % more in the last third of the run than in the middle one, or more than `--memory` MB, or if the work fails.
+ * `npm run stress -- soak [--minutes 60] [--runtime compiled] [--program dist/quolite] [--memory 200] [--without vacuums,backups,…]`
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { request } from "node:http";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { ClusterProcess } from "../../test/support/cluster-process.ts";
-import type { RuntimeName } from "../../test/support/server-process.ts";
+import { adminToken, clusterKey } from "../../test/support/cluster-key.ts";
+import { ClusterProcess, MemberProcess } from "../../test/support/cluster-process.ts";
+import { runtimeNamed } from "../../test/support/server-process.ts";
+import { prepareWork, type Work } from "./soak-work.ts";
+
+const growthMax = 1.05;
+/** A few calls fail if the leader changes. */
+const failedShareMax = 0.05;
+const samplesPerMinute = 30;
+/** Members are compared by their rank in size, so that a change of leader doesn't look like growth. */
+const ranks = ["largest member", "second member", "smallest member", "guest"];
 
 const { values } = parseArgs({
   options: {
     minutes: { type: "string", default: "60" },
-    runtime: { type: "string", default: "node" },
+    runtime: { type: "string", default: "compiled" },
+    program: { type: "string" },
+    memory: { type: "string", default: "Infinity" },
     without: { type: "string", default: "" },
   },
 });
 const tempDir = mkdtempSync(join(tmpdir(), "quolite-soak-"));
-const runtime = values.runtime as RuntimeName;
-const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime, runtime], tempDir });
-const { url } = await cluster.leader();
+const runtime = runtimeNamed(values.runtime);
+const failures: string[] = [];
+/** The resident megabytes of each rank, sample by sample. */
+const samples: number[][] = [];
+const isRunning = (): boolean => samples.length < Number(values.minutes) * samplesPerMinute;
 
-/** Sends a request over a connection of its own, and drops the answer. Leaves after `leaveMs`. */
-function send(path: string, statements: readonly unknown[] | null = null, leaveMs = 60_000): Promise<void> {
-  return new Promise((ended) => {
-    const options = {
-      method: statements === null ? "GET" : "POST",
-      agent: false,
-      signal: AbortSignal.timeout(leaveMs),
-    };
-    request(url + path, options, (response) => response.on("error", () => undefined).resume())
-      .on("error", () => undefined)
-      .on("close", ended)
-      .end(statements === null ? undefined : JSON.stringify(statements));
-  });
+function saved(name: string, text: string): string {
+  const path = join(tempDir, name);
+  writeFileSync(path, text, { mode: 0o600 });
+  return path;
 }
 
-const insert = ["INSERT INTO item(name, body) VALUES(hex(randomblob(8)), ?)", "x".repeat(1_000)];
-/** Each kind of work, with the pause behind it in milliseconds. The table stays at 30 MB. */
-const kinds: Readonly<Record<string, readonly [() => Promise<void>, number]>> = {
-  writes: [() => send("/db/execute?transaction", Array(20).fill(insert)), 40],
-  deletes: [() => send("/db/execute", ["DELETE FROM item WHERE id < (SELECT max(id) FROM item) - 25000"]), 2_000],
-  reads: [() => send("/db/query", ["SELECT * FROM item ORDER BY id DESC LIMIT 500"]), 200],
-  vacuums: [() => send("/db/execute", ["VACUUM"]), 30_000],
-  backups: [() => send(`/db/backup?${["", "compress", "fmt=sql", "vacuum"][Math.floor(Math.random() * 4)]}`), 10_000],
-  changes: [() => send("/db/changes", null, 1_500), 100],
-  watches: [() => send("/db/watch?q=SELECT+max(id)+FROM+item", null, 700), 100],
-};
+async function guestFlags(hub: MemberProcess): Promise<string[]> {
+  const headers = { authorization: `Bearer ${adminToken}` };
+  const body = JSON.stringify({ perms: ["replicate", "query"] });
+  const response = await fetch(`${hub.url}/tokens/guest`, { method: "POST", headers, body });
+  return ["-hub", hub.url, "-hub-token", saved("guest.token", JSON.parse(await response.text()).secret)];
+}
 
-const residentMb: number[] = [];
-try {
-  await send("/db/execute", ["CREATE TABLE item(id INTEGER PRIMARY KEY, name TEXT UNIQUE, body TEXT)"]);
-  const isRunning = (): boolean => residentMb.length < Number(values.minutes);
-  const clients = Object.entries(kinds).map(async ([name, [work, pauseMs]]) => {
-    while (isRunning() && !values.without.split(",").includes(name)) await work().then(() => pause(pauseMs));
-  });
-  while (isRunning()) {
-    const samples: { Sys: number; HeapAlloc: number }[] = [];
-    while (samples.length < 30) {
-      await pause(2_000);
-      samples.push(JSON.parse(await (await fetch(`${url}/debug/vars`)).text()).memstats);
-    }
-    const [resident, heap] = [samples.map(({ Sys }) => Sys / 1e6), samples.map(({ HeapAlloc }) => HeapAlloc / 1e6)];
-    residentMb.push(mean(resident));
-    const range = (all: number[]): string => `${Math.round(Math.min(...all))} to ${Math.round(Math.max(...all))} MB`;
-    console.log(`minute ${residentMb.length}: resident ${range(resident)}, main thread's heap ${range(heap)}`);
+async function repeat({ name, pauseMs, run }: Work): Promise<void> {
+  const errors: unknown[] = [];
+  let calls = 0;
+  for (; isRunning(); calls++) {
+    await run().catch((error) => errors.push(error));
+    await pause(pauseMs);
   }
-  await Promise.all(clients);
+  if (errors.length > Math.max(1, failedShareMax * calls))
+    failures.push(`${errors.length} of ${calls} ${name} failed, first with ${errors[0]}`);
+}
+
+const meanOf = (some: readonly number[][], rank: number): number =>
+  some.reduce((sum, sample) => sum + (sample[rank] ?? 0), 0) / some.length;
+
+async function measure(members: readonly MemberProcess[], guest: MemberProcess): Promise<void> {
+  const megabytesOf = ({ server }: MemberProcess): number => server.usage().residentBytes / 2 ** 20;
+  while (isRunning()) {
+    await pause(60_000 / samplesPerMinute);
+    const ended = [...members, guest].find(({ isUp }) => !isUp);
+    if (ended !== undefined) throw new Error(`${ended.id} has ended:\n${ended.server.output}`);
+    samples.push([...members.map(megabytesOf).sort((a, b) => b - a), megabytesOf(guest)]);
+    if (samples.length % samplesPerMinute !== 0) continue;
+    const minute = samples.slice(-samplesPerMinute);
+    const figures = ranks.map((name, rank) => `${name} ${Math.round(meanOf(minute, rank))} MB`);
+    console.log(`minute ${samples.length / samplesPerMinute}: ${figures.join(", ")}`);
+  }
+}
+
+function compareThirds(): void {
+  const third = Math.floor(samples.length / 3);
+  for (const [rank, name] of ranks.entries()) {
+    const middleMb = meanOf(samples.slice(-2 * third, -third), rank);
+    const lastMb = meanOf(samples.slice(-third), rank);
+    console.log(`${name}: ${Math.round(middleMb)} MB in the middle third, ${Math.round(lastMb)} MB in the last`);
+    if (lastMb > growthMax * middleMb) failures.push(`the ${name} is still growing`);
+    if (lastMb > Number(values.memory)) failures.push(`the ${name} needs more than ${values.memory} MB`);
+  }
+}
+
+const binary = values.program;
+const flags = ["-cluster-key", saved("cluster.key", clusterKey), "-replicate", `file://${tempDir}/replica`];
+const cluster = await ClusterProcess.create({ runtimes: [runtime, runtime, runtime], tempDir, flags, binary });
+const guest = await MemberProcess.create({ id: "guest", runtime, tempDir, binary });
+try {
+  await cluster.formUp();
+  await guest.start(await guestFlags(cluster.node(2)));
+  const work = await prepareWork(cluster.nodes.map(({ url }) => url));
+  const chosen = work.filter(({ name }) => !values.without.split(",").includes(name));
+  await Promise.all([measure(cluster.nodes, guest), ...chosen.map(repeat)]);
+  compareThirds();
+} catch (error) {
+  failures.push(String(error));
 } finally {
+  await guest.kill();
   await cluster.end();
   rmSync(tempDir, { recursive: true, force: true });
 }
-const third = Math.max(1, Math.floor(residentMb.length / 3));
-const [middleMb, lastMb] = [mean(residentMb.slice(-2 * third, -third)), mean(residentMb.slice(-third))];
-console.log(`second third ${Math.round(middleMb)} MB, last third ${Math.round(lastMb)} MB`);
-process.exitCode = lastMb > 1.25 * middleMb ? 1 : 0;
-
-function mean(numbers: readonly number[]): number {
-  return numbers.reduce((sum, number) => sum + number, 0) / numbers.length;
-}
+for (const failure of failures) console.log(`failed: ${failure}`);
+// The client is still open, and after an error some of its work is still waiting.
+process.exit(failures.length > 0 ? 1 : 0);
