@@ -68,7 +68,7 @@ const phases: Phases = [
   [
     [script("nemesis", "stress/nemesis", "--runtime", "mixed", "--minutes", "0.5", "--seed", "1")],
     [
-      script("128 MB of memory", "stress/small-machine", "--seconds", "1"),
+      script("96 MB of memory", "stress/small-machine", "--seconds", "1"),
       script("greedy clients", "stress/greedy-clients", "--only", "bodies,queued"),
       script("the executable beside plain SQLite", "stress/compare"),
       ...smokeTests,

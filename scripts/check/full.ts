@@ -108,8 +108,8 @@ const endToEnd = (dir: string): Step => files(`${dir} tests`, slow, `test/e2e/${
 /** These mostly wait, or last for a fixed time, so they run beside other steps. */
 const stressSteps: readonly Step[] = [
   script("windows under wine", "check/wine"),
-  script("128 MB of memory", "stress/small-machine"),
-  script("encrypted backups in 128 MB", "stress/small-machine", "--encrypted"),
+  script("96 MB of memory", "stress/small-machine"),
+  script("encrypted backups in 96 MB", "stress/small-machine", "--encrypted"),
   script("greedy clients", "stress/greedy-clients"),
   script("soak", "stress/soak", "--minutes=18", "--memory=200"),
   script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),

@@ -1,6 +1,6 @@
 /**
  * Runs a node in little memory: 300,000 rows, 32 clients that insert, 32 that read, a GROUP BY without an index, a backup.
- * `npm run stress -- small-machine [--runtime compiled] [--memory 128] [--seconds 3] [--program dist/quolite] [--encrypted]`
+ * `npm run stress -- small-machine [--runtime compiled] [--memory 96] [--seconds 3] [--program dist/quolite] [--encrypted]`
  * With `--encrypted`, the node also makes both kinds of encrypted backup of more data than it has memory, and they are restored.
  * Exits with 1 if the system kills the node, or an answer is wrong. Needs Linux with cgroups, and root.
  */
@@ -19,7 +19,7 @@ import { skip } from "../check/steps.ts";
 const { values } = parseArgs({
   options: {
     runtime: { type: "string", default: "compiled" },
-    memory: { type: "string", default: "128" },
+    memory: { type: "string", default: "96" },
     seconds: { type: "string", default: "3" },
     encrypted: { type: "boolean", default: false },
     program: { type: "string", default: "dist/quolite" },
