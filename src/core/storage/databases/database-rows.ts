@@ -27,8 +27,8 @@ const truncateSql = `DELETE FROM sqlite_pages WHERE ${rowsOf("?1", "?2 + 1")}`;
 
 /** The packed size of an overflow page that holds only zeros. */
 const blankBytesMax = 8;
-/** Each finder holds a few pages, so databases with more layers than this are read by SQL. */
-const findersMax = 16;
+/** The finder holds a page for each layer, so databases with more layers than this are read by SQL. */
+const directLayersMax = 16;
 
 const encoder = new TextEncoder();
 const textBuffer = new Uint8Array(128);
@@ -76,10 +76,9 @@ export class DatabaseRows {
   search: PageSearch | null = null;
   readonly #packer = new PagePacker();
   readonly #snapshot: SnapshotStore | null;
-  /** One finder for each position in `layers`, because a scan advances through all layers at once. */
-  #finders: PageFinder[] = [];
-  /** The stamp for which the finders are valid. Each live query has its own, so it records every page on their paths. */
-  #findersStamp: number | null = null;
+  #finder: PageFinder | null = null;
+  /** The stamp for which the finder is valid. Each live query has its own, so it records every page that the finder passes. */
+  #finderStamp: number | null = null;
 
   /** `snapshot` is the store of a read-only connection, and enables `readDirectly`. */
   constructor(
@@ -163,15 +162,15 @@ export class DatabaseRows {
   /** Reads a page without SQL and the default database's page cache. Returns false if `read` must be used. */
   readDirectly({ layers }: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): boolean {
     const snapshot = this.#snapshot;
-    if (snapshot === null || pgno > pgnoMax || layers.length > findersMax || !this.connection.inTransaction)
+    if (snapshot === null || pgno > pgnoMax || layers.length > directLayersMax || !this.connection.inTransaction)
       return false;
-    if (this.#findersStamp !== snapshot.stamp) this.#finders = [];
-    this.#findersStamp = snapshot.stamp;
-    let position = 0;
+    if (this.#finder === null || this.#finderStamp !== snapshot.stamp)
+      this.#finder = new PageFinder(snapshot, this.number(rootSql));
+    this.#finderStamp = snapshot.stamp;
+    // Each layer has its own cursor, because a scan advances through all of them at once.
+    let cursor = 0;
     for (const layer of layers) {
-      const finder = this.#finders[position] ?? new PageFinder(snapshot, this.number(rootSql));
-      this.#finders[position++] = finder;
-      const outcome = finder.read(layer * (pgnoMax + 1) + pgno, into);
+      const outcome = this.#finder.read(layer * (pgnoMax + 1) + pgno, into, cursor++);
       if (outcome !== "absent") return outcome === "found";
     }
     return false;

@@ -11,6 +11,8 @@ import { uint16At, uint32At, unpackPage } from "./packed-page.ts";
 const depthMax = 20;
 /** The most that the record's header and the packing add to a page. */
 const overheadBytesMax = 9;
+/** The interior pages that a finder keeps, which are all of them for about 400 MB of rows. */
+const interiorBytesMax = 1024 * 1024;
 const cellCountAt = 3;
 const lastChildAt = 8;
 const leafHeaderBytes = 8;
@@ -22,14 +24,18 @@ const blobSerialType = (length: number): number => 12 + 2 * length;
 interface HeldPage {
   pgno: number;
   readonly bytes: Uint8Array;
+  /** An interior page's keys by cell, because each lookup would decode the same ones again. 0 until a key is decoded. */
+  readonly keys: Float64Array | null;
 }
 
-/** A cursor on `sqlite_pages` in one snapshot. It keeps its last path from the root, so the next row usually takes one read. */
+/** Looks up rows of `sqlite_pages` in one snapshot. It keeps the interior pages that it has passed, so a row usually takes one read. */
 export class PageFinder {
   readonly #store: PageStore;
   readonly #root: number;
   readonly #usableBytes: number;
-  readonly #path: HeldPage[] = [];
+  readonly #interior = new Map<number, HeldPage>();
+  /** The last leaf of each cursor. */
+  readonly #leaves: HeldPage[] = [];
   readonly #overflow: Uint8Array;
   /** Buffer for a record that continues on overflow pages. */
   #record = new Uint8Array(0);
@@ -44,52 +50,65 @@ export class PageFinder {
     this.#usableBytes = usableBytesIn(this.#overflow);
   }
 
-  /** Unpacks the page in the row `id` into `into`. After "unknown", the caller must use SQL. */
-  read(id: number, into: Uint8Array): "found" | "absent" | "unknown" {
-    const leaf = Number.isSafeInteger(id) ? this.#leafOf(id) : null;
-    const cell = leaf === null ? null : this.#search(leaf, id);
-    if (leaf === null || cell === null) return "unknown";
-    if (cell === uint16At(leaf, cellCountAt) || this.#keyOf(leaf, cell) !== id) return "absent";
-    return this.#unpack(leaf, cell, into) ? "found" : "unknown";
+  /**
+   * Unpacks the page in the row `id` into `into`. After "unknown", the caller must use SQL. Lookups of nearby rows should pass the same
+   * `cursor`, which is a small index.
+   */
+  read(id: number, into: Uint8Array, cursor: number): "found" | "absent" | "unknown" {
+    this.#leaves[cursor] ??= { pgno: 0, bytes: new Uint8Array(this.#store.pageSize), keys: null };
+    const leaf = this.#leaves[cursor];
+    const cell = Number.isSafeInteger(id) && this.#descend(id, leaf) ? this.#search(leaf, id) : null;
+    if (cell === null) return "unknown";
+    if (cell === uint16At(leaf.bytes, cellCountAt) || this.#keyOf(leaf.bytes, cell) !== id) return "absent";
+    return this.#unpack(leaf.bytes, cell, into) ? "found" : "unknown";
   }
 
-  #leafOf(id: number): Uint8Array | null {
+  /** Makes `leaf` hold the leaf on which the row `id` belongs. Returns false if the tree is malformed. */
+  #descend(id: number, leaf: HeldPage): boolean {
     let pgno = this.#root;
     for (let depth = 0; depth < depthMax && this.#exists(pgno); depth++) {
-      const page = this.#hold(depth, pgno);
-      if (page[0] === PageType.tableLeaf) return page;
-      const cell = page[0] === PageType.tableInterior ? this.#search(page, id) : null;
-      if (cell === null) return null;
-      pgno = uint32At(page, cell === uint16At(page, cellCountAt) ? lastChildAt : cellAt(page, cell));
+      const page = this.#interior.get(pgno) ?? this.#load(pgno, leaf);
+      if (page === leaf) return leaf.bytes[0] === PageType.tableLeaf;
+      const cell = this.#search(page, id);
+      if (cell === null) return false;
+      const { bytes } = page;
+      pgno = uint32At(bytes, cell === uint16At(bytes, cellCountAt) ? lastChildAt : cellAt(bytes, cell));
     }
-    return null;
+    return false;
   }
 
   #exists(pgno: number): boolean {
     return pgno > 1 && pgno <= this.#store.pageCount;
   }
 
-  #hold(depth: number, pgno: number): Uint8Array {
-    this.#path[depth] ??= { pgno: 0, bytes: new Uint8Array(this.#store.pageSize) };
-    const held = this.#path[depth];
-    if (held.pgno !== pgno) {
+  /** Reads a page into `leaf`, and returns that. If it turns out to be an interior page, keeps and returns a copy. */
+  #load(pgno: number, leaf: HeldPage): HeldPage {
+    const { bytes } = leaf;
+    if (leaf.pgno !== pgno) {
       // The read throws if the page's checksum is wrong.
-      held.pgno = 0;
-      this.#store.readPage(pgno, held.bytes);
-      held.pgno = pgno;
+      leaf.pgno = 0;
+      this.#store.readPage(pgno, bytes);
+      leaf.pgno = pgno;
     }
-    return held.bytes;
+    if (bytes[0] !== PageType.tableInterior) return leaf;
+    if (this.#interior.size * bytes.length >= interiorBytesMax) this.#interior.clear();
+    // A damaged page may claim more cells than it has room for.
+    const cellCount = Math.min(uint16At(bytes, cellCountAt), bytes.length / pgnoBytes);
+    const page = { pgno, bytes: bytes.slice(), keys: new Float64Array(cellCount) };
+    this.#interior.set(pgno, page);
+    return page;
   }
 
   /** Returns the first cell whose key is at least `id`, or else the number of cells. Null for a malformed page. */
-  #search(page: Uint8Array, id: number): number | null {
+  #search({ bytes, keys }: HeldPage, id: number): number | null {
     let low = 0;
-    let high = uint16At(page, cellCountAt);
+    let high = uint16At(bytes, cellCountAt);
     if (high === 0) return null;
     while (low < high) {
       const middle = (low + high - 1) >> 1;
-      const key = this.#keyOf(page, middle);
+      const key = keys?.[middle] || this.#keyOf(bytes, middle);
       if (Number.isNaN(key)) return null;
+      if (keys !== null) keys[middle] = key;
       if (key === id) return middle;
       if (key < id) low = middle + 1;
       else high = middle;

@@ -97,6 +97,18 @@ test.for([
   expect(layersMax).toBeGreaterThan(2);
 });
 
+test("the finder reads each interior page only once for a snapshot", () => {
+  const { snapshot, rows } = setUp(512, 512, 400);
+  const interior: number[] = [];
+  snapshot.damage = (pgno, page) => {
+    if (page[0] === PageType.tableInterior) interior.push(pgno);
+  };
+  readBothWays(rows, "a");
+  readBothWays(rows, "a");
+  expect(interior.length).toBeGreaterThan(10);
+  expect(interior).toEqual([...new Set(interior)]);
+});
+
 test("a child pointer to any other page, even in a cycle, never yields another row", () => {
   const { snapshot, rows } = setUp(4096, 4096);
   for (let target = 0; target <= snapshot.pageCount + 1; target++) {
