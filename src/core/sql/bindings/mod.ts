@@ -1,6 +1,8 @@
 /** sql/bindings: the boundary to SQLite's WASM build: its exports, codes and memory, the C library's imports, and the VFS. */
 
 export { CSystem } from "./c-system.ts";
+export { CacheGrowth } from "./cache-growth.ts";
+export { CacheMethods } from "./cache-methods.ts";
 export {
   Action,
   configPageCache,

@@ -1,4 +1,5 @@
 import { assert } from "../../base/mod.ts";
+import type { CacheGrowth } from "./cache-growth.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { ScanCaches } from "./scan-cache.ts";
@@ -44,6 +45,8 @@ export abstract class PageFile implements VfsFile {
   /** See `SnapshotStore`. */
   abstract readonly view: number;
   onPageRead: (() => void) | undefined;
+  /** Null unless it limits this file's page cache. */
+  #growth: CacheGrowth | null = null;
   protected readonly heap: Heap;
   readonly #store: PageStore;
   /** The same store, or null if the file can't be written. */
@@ -59,6 +62,13 @@ export abstract class PageFile implements VfsFile {
     this.written = written;
   }
 
+  /** Lets `growth` size the page cache of the connection that `open` opens on this file. That of a named database is small anyway. */
+  withGrowingCache<T>(growth: CacheGrowth, open: () => T): T {
+    if (this.#store.isNested === true) return open();
+    this.#growth = growth;
+    return growth.limiting(this.#store.pageSize, open);
+  }
+
   /** Replaces the fields of page 1 that SQLite must not see as they are stored. */
   protected adjustFirstPage?(firstPage: Uint8Array): void;
 
@@ -66,6 +76,7 @@ export abstract class PageFile implements VfsFile {
     const { pageSize, pageCount } = this.#store;
     const pgno = Math.floor(offset / pageSize) + 1;
     const isWholePage = length === pageSize && (pgno - 1) * pageSize === offset && pgno <= pageCount;
+    if (isWholePage) this.#growth?.missed(pgno, pageSize);
     if (isWholePage && this.#readDirectly(pgno, into, length)) return ResultCode.ok;
     const readable = Math.max(0, Math.min(length, pageCount * pageSize - offset));
     const page = this.#buffer();

@@ -1,14 +1,8 @@
-import { assert } from "../../base/mod.ts";
-import { ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
+import { type CacheMethods, pageHeaderBytes } from "./cache-methods.ts";
 import type { SnapshotStore } from "./stores.ts";
 
-/** `SQLITE_CONFIG_GETPCACHE2` and `SQLITE_CONFIG_PCACHE2`, and the offsets in their `sqlite3_pcache_methods2`. */
-const Config = { get: 19, set: 18 };
-const Method = { cacheSize: 20, pageCount: 24, fetch: 28, unpin: 32, truncate: 40 };
 /** SQLite's default cache size, for which the memory limits already allow. */
 const ordinaryBytes = 16 * 1024 * 1024;
-const headerBytes = 200;
 
 /**
  * Large page caches that survive writes (`npm run bench -- scan`). SQLite clears a cache when the file has changed, so we intercept that
@@ -24,20 +18,16 @@ export class ScanCaches {
   /** Stores that have served a scan. Short reads would fill a large cache too, but gain little from it. */
   readonly #scanning = new WeakSet<SnapshotStore>();
 
-  /** Must run before SQLite is initialized. Allocating would initialize it, so the methods are copied to unused stack. */
-  constructor(heap: Heap, bytesMax: number) {
-    const { exports } = heap;
-    const methods = exports.emscripten_stack_get_current() - 4096;
-    assert(exports.sqlite3__wasm_config_ii(Config.get, methods, 0) === ResultCode.ok, "SQLite is not initialized yet");
-    const method = (at: number) =>
-      exports.__indirect_function_table.get(heap.word(methods + at)) as (...values: number[]) => number;
-    const [resize, truncate] = [method(Method.cacheSize), method(Method.truncate)];
-    const [find, unpin] = [method(Method.fetch), method(Method.unpin)];
-    this.#pageCount = method(Method.pageCount);
+  constructor(methods: CacheMethods, bytesMax: number) {
+    const resize = methods.get("cacheSize");
+    const truncate = methods.get("truncate");
+    const find = methods.get("fetch");
+    const unpin = methods.get("unpin");
+    this.#pageCount = methods.get("pageCount");
     this.#resize = (store) => {
       const cache = this.caches.get(store);
       const bytes = this.#scanning.has(store) ? bytesMax : Math.min(bytesMax, ordinaryBytes);
-      if (cache !== undefined) resize(cache, Math.floor(bytes / (store.pageSize + headerBytes)));
+      if (cache !== undefined) resize(cache, Math.floor(bytes / (store.pageSize + pageHeaderBytes)));
     };
     const evict = (cache: number, from: number): void => {
       const { clearing } = this;
@@ -52,11 +42,10 @@ export class ScanCaches {
         if (page !== 0) unpin(cache, page, 1);
       }
     };
-    heap.setWord(methods + Method.truncate, heap.install("v(pi)", evict));
-    exports.sqlite3__wasm_config_ii(Config.set, methods, 0);
+    methods.replace("truncate", "v(pi)", evict);
   }
 
-  /** Lets a store's cache grow beyond the ordinary size. */
+  /** Lets a store's cache grow beyond the ordinary size, as far as `CacheGrowth` allows. */
   enlarge(store: SnapshotStore): void {
     this.#scanning.add(store);
     this.#resize(store);
@@ -66,7 +55,7 @@ export class ScanCaches {
   get extraBytes(): number {
     let bytes = 0;
     for (const [{ pageSize }, cache] of this.caches)
-      bytes += Math.max(0, this.#pageCount(cache) * (pageSize + headerBytes) - ordinaryBytes);
+      bytes += Math.max(0, this.#pageCount(cache) * (pageSize + pageHeaderBytes) - ordinaryBytes);
     return bytes;
   }
 }

@@ -29,10 +29,13 @@ test("a repeated scan of 43 MB fetches only the pages that have changed", async 
     { length: 11 },
     (_, at) => `${scanSql} AND rowid BETWEEN ${at * 4000} AND ${at * 4000 + 3999}`,
   );
-  await query(slices);
+  for (let round = 0; round < 3; round++) await query(slices);
   reads();
   await query([scanSql]);
   expect(reads()).toBeGreaterThan(6_000);
+  // These were evicted before the cache grew.
+  await query([scanSql]);
+  expect(reads()).toBeLessThan(2_000);
   await query([scanSql]);
   expect(reads()).toBe(0);
   for (const row of [1, 2]) {
@@ -43,12 +46,25 @@ test("a repeated scan of 43 MB fetches only the pages that have changed", async 
   }
 });
 
-test("a backup doesn't fill a reader thread's page cache, but the next table scan does", async () => {
+test("a table scan fills a reader thread's page cache only when it is repeated", async () => {
+  const { query } = await started(42_000);
+  await query([scanSql]);
+  const reads = countReads();
+  await query([scanSql]);
+  expect(reads()).toBeGreaterThan(9_000);
+  await query([scanSql]);
+  expect(reads()).toBe(0);
+});
+
+test("backups don't fill a reader thread's page cache, but the next table scan does", async () => {
   const { node, reader, query } = await started(42_000);
-  await node.backup(reader, { format: "sql" });
+  for (let round = 0; round < 3; round++) await node.backup(reader, { format: "sql" });
   const reads = countReads();
   await query([scanSql]);
   expect(reads()).toBeGreaterThan(6_000);
+  // These were evicted before the cache grew.
+  await query([scanSql]);
+  expect(reads()).toBeLessThan(2_000);
   await query([scanSql]);
   expect(reads()).toBe(0);
 });
@@ -76,7 +92,7 @@ test("a reader with a warm cache agrees with the writer across writes, checkpoin
   }
 });
 
-/** Opens a node whose workers run in this thread, and scans a table that nearly fills the cache. */
+/** Opens a node whose workers run in this thread, and twice scans a table that nearly fills the cache. */
 async function warm(memoryMax: number, name?: string) {
   const node = await open({ memory: true, memoryMax, sqlMemoryMax: 16 * mib, readers: 1 });
   onTestFinished(() => node.close());
@@ -85,6 +101,7 @@ async function warm(memoryMax: number, name?: string) {
   // `db.query` would be a direct read, which doesn't use the reader.
   const search = new URLSearchParams({ q: scanSql, ...(name !== undefined && { db: name }) });
   const scan = async () => expect(await (await node.fetch(`/db/query?${search}`)).text()).toContain("[[0]]");
+  await scan();
   await scan();
   return { db, scan, reads: countReads() };
 }
