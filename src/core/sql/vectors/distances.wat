@@ -1,4 +1,6 @@
 ;; Distances of vectors. SQLite calls these functions without a step through JavaScript, and reads nothing out of its memory.
+;; The loops make no calls, because Bun's ahead-of-time compiler doesn't inline them. Each round takes two numbers of each vector as
+;; doubles, whose sums lose nothing that matters, and a 0 follows the last number.
 ;; `npm run build` compiles this file to `distances-wasm.ts`.
 (module
   (import "sqlite" "memory" (memory 0))
@@ -47,16 +49,6 @@
     (local.get $b)
     (local.get $length))
 
-  ;; Returns the next two numbers of a vector as doubles, whose sums lose nothing that matters. After the last one is a 0.
-  (func $next (param $place i32) (param $restBytes i32) (result v128)
-    (f64x2.promote_low_f32x4
-      (if (result v128) (i32.eq (local.get $restBytes) (i32.const 4))
-        (then (v128.load32_zero (local.get $place)))
-        (else (v128.load64_zero (local.get $place))))))
-
-  (func $add (param $sum v128) (param $x v128) (param $y v128) (result v128)
-    (f64x2.add (local.get $sum) (f64x2.mul (local.get $x) (local.get $y))))
-
   (func $total (param $sum v128) (result f64)
     (f64.add (f64x2.extract_lane 0 (local.get $sum)) (f64x2.extract_lane 1 (local.get $sum))))
 
@@ -66,14 +58,16 @@
       (else (call $general (local.get $context) (i32.const 2) (local.get $values)))))
 
   (func (export "l2") (param $context i32) (param $count i32) (param $values i32)
-    (local $a i32) (local $b i32) (local $rest i32) (local $difference v128) (local $sum v128)
+    (local $a i32) (local $b i32) (local $rest i32) (local $x v128) (local $y v128) (local $difference v128) (local $sum v128)
     (call $vectors (local.get $context) (local.get $count) (local.get $values))
     (local.set $rest) (local.set $b) (local.set $a)
     (if (i32.eqz (local.get $rest)) (then (return (call $general (local.get $context) (local.get $count) (local.get $values)))))
     (loop $more
-      (local.set $difference
-        (f64x2.sub (call $next (local.get $a) (local.get $rest)) (call $next (local.get $b) (local.get $rest))))
-      (local.set $sum (call $add (local.get $sum) (local.get $difference) (local.get $difference)))
+      (if (i32.eq (local.get $rest) (i32.const 4))
+        (then (local.set $x (v128.load32_zero (local.get $a))) (local.set $y (v128.load32_zero (local.get $b))))
+        (else (local.set $x (v128.load64_zero (local.get $a))) (local.set $y (v128.load64_zero (local.get $b)))))
+      (local.set $difference (f64x2.sub (f64x2.promote_low_f32x4 (local.get $x)) (f64x2.promote_low_f32x4 (local.get $y))))
+      (local.set $sum (f64x2.add (local.get $sum) (f64x2.mul (local.get $difference) (local.get $difference))))
       (local.set $a (i32.add (local.get $a) (i32.const 8)))
       (local.set $b (i32.add (local.get $b) (i32.const 8)))
       (br_if $more (i32.gt_s (local.tee $rest (i32.sub (local.get $rest) (i32.const 8))) (i32.const 0))))
@@ -86,11 +80,14 @@
     (local.set $rest) (local.set $b) (local.set $a)
     (if (i32.eqz (local.get $rest)) (then (return (call $general (local.get $context) (local.get $count) (local.get $values)))))
     (loop $more
-      (local.set $x (call $next (local.get $a) (local.get $rest)))
-      (local.set $y (call $next (local.get $b) (local.get $rest)))
-      (local.set $product (call $add (local.get $product) (local.get $x) (local.get $y)))
-      (local.set $squareX (call $add (local.get $squareX) (local.get $x) (local.get $x)))
-      (local.set $squareY (call $add (local.get $squareY) (local.get $y) (local.get $y)))
+      (if (i32.eq (local.get $rest) (i32.const 4))
+        (then (local.set $x (v128.load32_zero (local.get $a))) (local.set $y (v128.load32_zero (local.get $b))))
+        (else (local.set $x (v128.load64_zero (local.get $a))) (local.set $y (v128.load64_zero (local.get $b)))))
+      (local.set $x (f64x2.promote_low_f32x4 (local.get $x)))
+      (local.set $y (f64x2.promote_low_f32x4 (local.get $y)))
+      (local.set $product (f64x2.add (local.get $product) (f64x2.mul (local.get $x) (local.get $y))))
+      (local.set $squareX (f64x2.add (local.get $squareX) (f64x2.mul (local.get $x) (local.get $x))))
+      (local.set $squareY (f64x2.add (local.get $squareY) (f64x2.mul (local.get $y) (local.get $y))))
       (local.set $a (i32.add (local.get $a) (i32.const 8)))
       (local.set $b (i32.add (local.get $b) (i32.const 8)))
       (br_if $more (i32.gt_s (local.tee $rest (i32.sub (local.get $rest) (i32.const 8))) (i32.const 0))))
