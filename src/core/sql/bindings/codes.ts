@@ -43,7 +43,6 @@ export const FunctionFlag = {
 
 /** `SQLITE_OPEN_*`. */
 export const OpenFlag = {
-  readOnly: 0x1,
   readWrite: 0x2,
   create: 0x4,
   mainDatabase: 0x100,

@@ -203,3 +203,16 @@ test("30 readers in one SQLite instance each keep their own snapshot", () => {
     statement.release();
   }
 });
+
+test("a reader knows the triggers, which SQLite skips on a read-only connection, and still can't write", () => {
+  const { writer, reader } = database(
+    sqlite,
+    `CREATE TABLE t(a); CREATE VIEW v AS SELECT a FROM t;
+     CREATE TRIGGER g INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES(new.a); END`,
+  );
+  const { connection } = reader();
+  const opcodes = (on: typeof writer) => rows(on, "EXPLAIN INSERT INTO v VALUES(1)").map(([, opcode]) => opcode);
+  expect(opcodes(connection)).toEqual(opcodes(writer));
+  for (const sql of ["INSERT INTO v VALUES(1)", "DROP TRIGGER IF EXISTS g", "BEGIN IMMEDIATE"])
+    expect(() => rows(connection, sql)).toThrow("readonly database");
+});
