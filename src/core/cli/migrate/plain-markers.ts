@@ -25,6 +25,7 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
   const worded = comments.filter(
     (comment) =>
       [up, down, likelyDown, rollback, unlikelyDown].some((words) => words.test(comment.text.toLowerCase())) &&
+      beginsLine(sql, comment) &&
       isBetweenStatements(sql, comment),
   );
   const ups = worded.filter(({ text }) => up.test(text));
@@ -131,11 +132,12 @@ export function commentAboveUndo(sql: string, comments: readonly Token[]): Token
     statementsOf(sql.slice(from, worded[at]?.start)),
   );
   return worded.find((comment, at) => {
-    const [, word, rest = ""] = plainWords.undoing.exec(comment.text.toLowerCase()) ?? [];
-    const isHeading = plainWords.restOfHeading.test(rest) || (word === "down" && rest.startsWith(" migration"));
+    const [, word = "", rest = ""] = plainWords.undoing.exec(comment.text.toLowerCase()) ?? [];
+    const isDown = word.startsWith("down");
+    const isHeading = plainWords.restOfHeading.test(rest) || (isDown && rest.startsWith(" migration"));
     const above = parts.slice(0, at + 1).flat();
     if (above.some(({ effects }) => effects.length > 0)) return undoes(parts.slice(at + 1).flat(), above, isHeading);
-    return word === "down" && isHeading && isLoneDown(sql, comment, comments);
+    return isDown && isHeading && isLoneDown(sql, comment, comments);
   });
 }
 
@@ -157,9 +159,11 @@ function isLoneDown(sql: string, { start, end, text }: Token, comments: readonly
   return !hasDescription && rowRemoval.test(code.replaceAll("drop table if exists", ""));
 }
 
-/** Returns whether a comment begins a line outside of any statement. The last statement of a section may lack its semicolon. */
+const beginsLine = (sql: string, { start }: Token): boolean =>
+  sql.slice(sql.lastIndexOf("\n", start) + 1, start).trim() === "";
+
+/** The last statement of a section may lack its semicolon. */
 function isBetweenStatements(sql: string, { start, end }: Token): boolean {
-  if (sql.slice(sql.lastIndexOf("\n", start) + 1, start).trim() !== "") return false;
   const before = sql.slice(0, start);
   const last = statementRanges(before).at(-1);
   const next = tokenAt(sql, end);

@@ -92,7 +92,10 @@ function markersOf(text: string, comments: readonly Token[]): Markers {
 
 const lineAt = (text: string, offset: number): number => text.slice(0, offset).split("\n").length;
 const lineOf = (text: string, { start }: Token): string => `line ${lineAt(text, start)}`;
-const quote = (text: string, comment: Token): string => `${lineOf(text, comment)} has "${comment.text}"`;
+/** A line break in a block comment, with the margin of the next line. */
+const lineBreak = /\s*\n(?:\s|\*(?!\/))*/g;
+const quote = (text: string, comment: Token): string =>
+  `${lineOf(text, comment)} has "${comment.text.replace(lineBreak, " ")}"`;
 
 /** Names the lines from the first SQL after `offset` to the end of the text. Returns null if there are only comments. */
 export function linesWithSql(text: string, offset: number): string | null {

@@ -14,8 +14,10 @@ interface Statement {
   readonly effects: readonly Effect[];
   /** All of its tokens, without quotes. */
   readonly names: readonly string[];
-  /** The keys of what it renames, or reads in order to write to another table. */
+  /** The keys of what it renames, or copies from. */
   readonly sources: readonly string[];
+  /** The tables that it reads only in its WHERE. */
+  readonly filters: readonly string[];
   /** The values by which its WHERE picks rows. */
   readonly picks: readonly string[];
 }
@@ -31,27 +33,68 @@ export function mayUndo(later: string, earlier: string): boolean {
 }
 
 /**
- * Returns whether `later` takes back a change of `earlier`. Removing a scratch table doesn't, because its rows live on. A forward step may
- * also delete other rows, or create anew what it has dropped, so these only count under a heading.
+ * Returns whether `later` takes back a change of `earlier`. Updating other rows doesn't, nor does removing a scratch object. A rebuild may
+ * create again what it has dropped, but not under a heading, where the same SQL restores a table from its copy.
  */
 export function undoes(later: readonly Statement[], earlier: readonly Statement[], isUnderHeading: boolean): boolean {
+  const all = [...earlier, ...later];
   const known = new Set(earlier.flatMap(({ names }) => names));
-  const isSuspect = ({ verb, picks }: Statement): boolean =>
-    (isUnderHeading && verb !== "update") || (!/create|insert/.test(verb) && picks.every((value) => known.has(value)));
-  const sources = new Set((isUnderHeading ? later : [...earlier, ...later]).flatMap((one) => one.sources));
   const lastTypes = new Map(later.flatMap(({ effects }) => effects).map((effect) => [keyOf(effect), effect.type]));
-  const isScratch = (key: string): boolean => sources.has(key) && lastTypes.get(key) === "remove";
-  const suspects = distinctEffects(later.filter(isSuspect)).filter((effect) => !isScratch(keyOf(effect)));
-  const reverses = (a: Effect, b: Effect): boolean =>
-    (a.part === b.part && areOpposed(a, b)) || (isUnderHeading && discards(a, b) && !sources.has(a.object));
+  const isGone = (key: string): boolean => lastTypes.get(key) === "remove";
+  const carriers = rebuildCarriers(all).filter(isGone);
+  const scratch = new Set([...carriers, ...helpersOf(later, earlier).filter(isGone)]);
+  const suspects = distinctEffects(
+    later.filter(({ verb, picks }) => verb !== "update" || picks.every((value) => known.has(value))),
+  ).filter((effect) => !scratch.has(keyOf(effect)));
+
+  const mayRecreate = carriers.length > 0 && !isUnderHeading;
+  const done = distinctEffects(earlier).filter(({ type, part }) => !(mayRecreate && type === "remove" && !part));
+  const isReversed = (effect: Effect): boolean =>
+    suspects.some((other) => other.part === effect.part && areOpposed(other, effect));
 
   // A rebuild undoes the addition of a column by leaving it out, and its removal by naming it.
   const columns = new Set(later.flatMap(({ names }) => names.map((name) => `column ${name}`)));
   const isUndoneByRebuild = ({ type, object, part = "" }: Effect): boolean =>
     lastTypes.get(object) === "add" && part.startsWith("column ") && type === (columns.has(part) ? "remove" : "add");
 
-  const done = distinctEffects(earlier.filter(({ verb }) => isUnderHeading || verb !== "drop"));
-  return done.some((effect) => isUndoneByRebuild(effect) || suspects.some((other) => reverses(other, effect)));
+  // Dropping a table loses only the changes since it was last copied.
+  const copiedAt = new Map(all.flatMap(({ sources }, at) => sources.map((source) => [source, at])));
+  const uncopied = earlier.filter(({ effects }, at) => effects.some((one) => at > (copiedAt.get(one.object) ?? -1)));
+  const isLost = (effect: Effect): boolean =>
+    effect.part !== undefined && suspects.some((other) => other.part !== "rows" && discards(other, effect));
+
+  return done.some(isReversed) || done.some(isUndoneByRebuild) || distinctEffects(uncopied).some(isLost);
+}
+
+/** Returns the tables that take over the rows of a table, and hand them back after it has been replaced with a new one. */
+function rebuildCarriers(statements: readonly Statement[]): readonly string[] {
+  const objectsOf = (wanted: string): ReadonlySet<string | undefined> =>
+    new Set(statements.filter(({ verb }) => verb === wanted).map(({ effects }) => effects[0]?.object));
+  const created = objectsOf("create");
+  const dropped = objectsOf("drop");
+  const moves = statements.flatMap(({ sources, effects }) =>
+    sources.map((from) => ({ from, to: effects.at(-1)?.object ?? "" })),
+  );
+  const routes = new Set(moves.map(({ from, to }) => `${from} ${to}`));
+  const isReplaced = (table: string, carrier: string): boolean =>
+    created.has(table) || (created.has(carrier) && dropped.has(table));
+  return moves.filter(({ from, to }) => routes.has(`${to} ${from}`) && isReplaced(to, from)).map(({ from }) => from);
+}
+
+/** Returns the keys of what `later` renames, and of the tables and indexes that it only uses to find rows before it drops them. */
+function helpersOf(later: readonly Statement[], earlier: readonly Statement[]): readonly string[] {
+  const indexes = earlier.map(({ effects }) => effects).filter(([, second]) => second?.part === "indexes");
+  const tableOfIndex = new Map(indexes.map(([index, table]) => [index?.object, table?.object]));
+  const copied = new Set(later.flatMap(({ sources }) => sources));
+  const helpers = later.flatMap(({ filters }) => filters).filter((table) => !copied.has(table));
+  const searched = new Set<string | undefined>();
+  for (const { verb, effects, sources } of later) {
+    const object = effects[0]?.object ?? "";
+    if (verb === "alter") helpers.push(...sources);
+    else if (verb === "update" || verb === "delete") searched.add(object);
+    else if (searched.has(tableOfIndex.get(object))) helpers.push(object);
+  }
+  return helpers;
 }
 
 /** Returns whether the SQL adds something, and neither removes nor overwrites anything. */
@@ -91,20 +134,16 @@ export function statementsOf(sql: string): readonly Statement[] {
     const where = tokens.findIndex((token) => wordOf(token) === "where");
     const isPick = (at: number): boolean => /^[^<>!]* =$|^in \($/.test(`${names[at - 2]} ${names[at - 1]}`);
     const picks = tokens.filter(({ type }, at) => where >= 0 && at > where && /string|number/.test(type) && isPick(at));
-    return {
-      verb,
-      effects,
-      names,
-      sources: verb === "create" ? [] : sourcesOf(effects, names),
-      picks: picks.map(nameOf),
-    };
+    const [first, second] = effects;
+    const tablesIn = (some: readonly string[]): readonly string[] =>
+      some.filter((name, at) => first && name !== first.object && /^(?:from|join)$/.test(some[at - 1] ?? ""));
+    const isRename = first?.type === "remove" && second?.type === "add";
+    // Views and triggers read nothing when they are created.
+    const read = verb === "create" && names[1] !== "table" ? [] : names;
+    const sources = isRename ? [keyOf(first)] : tablesIn(where < 0 ? read : read.slice(0, where));
+    const filters = tablesIn(read).filter((table) => !sources.includes(table));
+    return { verb, effects, names, sources, filters, picks: picks.map(nameOf) };
   });
-}
-
-function sourcesOf([first, second]: readonly Effect[], names: readonly string[]): readonly string[] {
-  if (first === undefined) return [];
-  if (first.type === "remove" && second?.type === "add") return [keyOf(first)];
-  return names.filter((name, at) => /^(?:from|join)$/.test(names[at - 1] ?? "") && name !== first.object);
 }
 
 function rowEffects(statement: string): readonly Effect[] {

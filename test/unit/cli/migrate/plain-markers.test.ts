@@ -34,6 +34,9 @@ const sentences = [
   "-- Downgrade trial users",
   "-- Down-sample the rows",
   "-- down payments",
+  "-- Revert by moving the rows back",
+  "-- Rollback the deletion",
+  "-- Undo index removal",
 ];
 
 /** The SQL above a comment, and the SQL below it. */
@@ -57,6 +60,27 @@ const undoing: readonly Halves[] = [
   ["INSERT INTO t VALUES('seed 1');", "DELETE FROM t WHERE name LIKE 'seed%';"],
   ["UPDATE t SET a = a * 100;", "UPDATE t SET a = a / 100 WHERE a >= 0;"],
   ["UPDATE t SET a = 'new' WHERE a = 'old';", "UPDATE t SET a = 'old' WHERE a = 'new';"],
+  ["DROP INDEX i;", "CREATE UNIQUE INDEX i ON t(a);"],
+  ["DROP VIEW IF EXISTS v;", "CREATE VIEW v AS SELECT 1;"],
+  ["DROP TRIGGER g;", "UPDATE t SET a = 1;\nCREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;"],
+  ["DROP TABLE a;", "CREATE TABLE a(x);"],
+  ["DELETE FROM t;", "INSERT INTO t VALUES(1);"],
+  ["INSERT INTO t(name) VALUES('new');", "DELETE FROM t WHERE id = 7;"],
+  ["CREATE TABLE c AS SELECT * FROM t;\nUPDATE t SET a = 0;", "DROP TABLE t;\nALTER TABLE c RENAME TO t;"],
+  ["CREATE TABLE c AS SELECT * FROM t;\nDELETE FROM t;", "DROP TABLE t;\nALTER TABLE c RENAME TO t;"],
+  ["CREATE TABLE c AS SELECT * FROM t;\nDELETE FROM t;", "INSERT INTO t SELECT * FROM c;\nDROP TABLE c;"],
+  ["CREATE TABLE c AS SELECT * FROM t;\nDROP TABLE t;", "CREATE TABLE t(a);\nDROP TABLE c;"],
+  ["CREATE TABLE c AS SELECT * FROM t;\nDELETE FROM t WHERE id IN (SELECT id FROM c);", "DROP TABLE c;"],
+  [
+    "CREATE TABLE p(id, a);\nINSERT INTO p SELECT id, a FROM t;",
+    "UPDATE t SET a = (SELECT a FROM p WHERE p.id = t.id) WHERE id IN (SELECT id FROM p);\nDROP TABLE p;",
+  ],
+  [
+    "ALTER TABLE t RENAME TO o;\nCREATE TABLE t(a);\nINSERT INTO t SELECT a FROM o;",
+    "DROP TABLE t;\nALTER TABLE o RENAME TO t;",
+  ],
+  ["CREATE INDEX i ON t(a);", "DROP INDEX i;\nUPDATE t SET b = 0 WHERE a = 1;"],
+  ["CREATE INDEX i ON t(a);", "UPDATE other SET b = 0 WHERE a = 1;\nDROP INDEX i;"],
 ];
 
 const forward: readonly Halves[] = [
@@ -70,17 +94,19 @@ const forward: readonly Halves[] = [
   ["CREATE TABLE n(a);", "INSERT INTO n SELECT a FROM t;\nDROP TABLE t;\nALTER TABLE n RENAME TO t;"],
   ["CREATE TABLE ids AS SELECT id FROM t;", "DELETE FROM t WHERE id IN (SELECT id FROM ids);\nDROP TABLE ids;"],
   ["ALTER TABLE t ADD n;\nUPDATE t SET n = a;", "ALTER TABLE t DROP a;\nALTER TABLE t RENAME n TO a;"],
+  ["CREATE TABLE ids AS SELECT id FROM t;", "UPDATE t SET a = 0 WHERE id IN (SELECT id FROM ids);\nDROP TABLE ids;"],
+  ["CREATE INDEX i ON t(a);", "UPDATE t SET a = 'free' WHERE a = 'trial';\nDROP INDEX i;"],
+  ["CREATE INDEX i ON t(a);", "DELETE FROM t WHERE a = 'trial';\nDROP INDEX i;"],
+  ["UPDATE t SET a = 1;", "DELETE FROM t WHERE id = 7;"],
 ];
 
-/** The same SQL can be a step with its undoing, or one forward step. */
+/** The same SQL can be a step with its undoing, or one rebuild. */
 const ambiguous: readonly Halves[] = [
-  ["DROP INDEX i;", "CREATE UNIQUE INDEX i ON t(a);"],
-  ["DROP VIEW IF EXISTS v;", "CREATE VIEW v AS SELECT 1;"],
-  ["DROP TRIGGER g;", "UPDATE t SET a = 1;\nCREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;"],
-  ["DROP TABLE a;", "CREATE TABLE a(x);"],
-  ["DELETE FROM t;", "INSERT INTO t VALUES(1);"],
-  ["INSERT INTO t(name) VALUES('new');", "DELETE FROM t WHERE id = 7;"],
-  ["CREATE TABLE c AS SELECT * FROM t;\nUPDATE t SET a = 0;", "DROP TABLE t;\nALTER TABLE c RENAME TO t;"],
+  [
+    "CREATE TABLE c AS SELECT * FROM t;\nDROP TABLE t;",
+    "CREATE TABLE t(a);\nINSERT INTO t SELECT a FROM c;\nDROP TABLE c;",
+  ],
+  ["DROP INDEX i;", `${rebuild("a")}\nCREATE INDEX i ON t(a);`],
 ];
 
 function expectWhole(file: string): void {
@@ -89,7 +115,7 @@ function expectWhole(file: string): void {
 
 function expectRefused([above, below]: Halves, comment: string): void {
   const file = `${above}\n${comment}\n${below}`;
-  const found = `line ${above.split("\n").length + 1} has "${comment}"`;
+  const found = `line ${above.split("\n").length + 1} has "${comment.replace("\n *", "").replace("\n", "")}"`;
   // The step's hash covers `sql`, and earlier releases have recorded the whole file.
   expect(upSection(file), file).toMatchObject({
     sql: file,
@@ -114,6 +140,9 @@ describe("a file is refused with its line", () => {
     [2, "UPDATE t SET a = 1;\n-- Rollback\n-- by hand\nUPDATE t SET a = 0;"],
     [1, "-- Down migration:\n-- WARNING: loses all coupons, run by hand only\nDROP TABLE coupons;"],
     [1, "-- Down migration:\n-- by hand\nDROP INDEX i;"],
+    [1, "-- Downgrade\nDROP TABLE a;"],
+    [1, "CREATE TABLE t(a); -- Rollback below\nDROP TABLE t;"],
+    [1, "CREATE TABLE t(a);-- Down\nDROP TABLE t;"],
     [1, "-- Down: by hand only\nDELETE FROM t;"],
     [1, "-- Down: DROP TABLE a\nDROP TABLE a;"],
     [1, "/* Down SQL */\nBEGIN;\nALTER TABLE t DROP c;\nCOMMIT;"],
@@ -136,7 +165,12 @@ describe("a file runs whole", () => {
     for (const comment of sentences) expectWhole(`${above}\n${comment}\n${below}`);
   });
 
-  test.each([rebuild("a"), rebuildByRename, rebuildByCopy])("with a sentence anywhere in %j", (sql) => {
+  test.each([
+    rebuild("a"),
+    rebuildByRename,
+    rebuildByCopy,
+    `DROP VIEW v;\nUPDATE t SET a = 0;\n${rebuild("a")} CREATE VIEW v AS SELECT a FROM t;`,
+  ])("with a sentence anywhere in %j", (sql) => {
     const lines = sql.split("\n");
     for (const comment of sentences)
       for (const at of lines.keys()) expectWhole(lines.toSpliced(at, 0, comment).join("\n"));
@@ -152,6 +186,8 @@ describe("a file runs whole", () => {
     "-- Revert the flag of step 12\nUPDATE t SET a = 0;",
     "-- Rollback: step 12 was a mistake\nDROP TABLE a;",
     "-- Revert to the old view\nDROP VIEW v;\nCREATE VIEW v AS SELECT 1;",
+    "-- Downgrade the schema to that of step 3\nDROP TABLE a;",
+    "DROP TABLE a;\nCREATE TABLE a(x, -- down payment\ny);",
     "-- down payments are gone\nDROP TABLE a;",
     "-- Down: irreversible\nDROP TABLE a;",
     "-- Down:\n-- CREATE TABLE a(x);\nDROP TABLE a;",

@@ -20,7 +20,7 @@ const markers = fc.constantFrom(
 );
 /** None of these undoes another. */
 const statement = fc.constantFrom(
-  "DROP TABLE a;",
+  "DROP TABLE e;",
   "-- down payment\nDELETE FROM c;",
   "-- up to Ada's limit\nDELETE FROM d; -- down",
   "CREATE TABLE votes(\n-- up\nup,\n-- down\ndown);",
