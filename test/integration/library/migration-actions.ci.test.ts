@@ -128,7 +128,8 @@ test.each([
   ["a key without an action is checked at the end", "", on + remove + guest, "1 2", null],
 ])("unlike in SQLite, %s", async (_, action, step, roles, line) => {
   expect(inSqlite(setupWith(action), step)).not.toBe(roles);
-  const warnings = line === null ? [] : [expect.stringMatching(`^step 2: .* would have changed rows at line ${line},`)];
+  const warnings =
+    line === null ? [] : [expect.stringMatching(`^step 2: .* would have changed rows at line ${line}, .* REPLACE`)];
   expect(await migrated([setupWith(action), step])).toEqual({ roles, warnings });
 });
 

@@ -62,53 +62,63 @@ async function migratedBy(...journals: readonly [Journal, string][]): Promise<Da
   return db;
 }
 
-/** `baseline` is the only one that is accepted, or null. */
-type Case = [title: string, rows: string, files: string, baseline: number | null, advice: RegExp];
+/** All baselines but the accepted ones are refused with the advice. */
+type Case = [title: string, rows: string, files: string, accepted: number[], advice: RegExp];
 
 const verdictIn =
   (journal: Journal, layout: Layout) =>
-  async (...[, rows, files, baseline, advice]: Case): Promise<void> => {
+  async (...[, rows, files, accepted, advice]: Case): Promise<void> => {
     const db = await migratedBy([journal, rows]);
     const steps = stepsOf(files, layout);
-    for (const other of [undefined, ...steps.keys(), steps.length].filter((one) => one !== baseline))
+    for (const other of [undefined, ...steps.keys(), steps.length].filter((one) => !accepted.includes(one ?? -1)))
       await expect(db.migrate(steps, { baseline: other }), `baseline ${other}`).rejects.toThrow(advice);
-    if (baseline === null) return;
-    await db.migrate(steps, { baseline });
-    expect(await db.query("SELECT * FROM ran")).toHaveLength(steps.length - baseline);
+    for (const baseline of accepted) {
+      const adopted = await migratedBy([journal, rows]);
+      await adopted.migrate(steps, { baseline });
+      expect(await adopted.query("SELECT * FROM ran")).toHaveLength(steps.length - baseline);
+    }
   };
 
+const noNumber = /which no step matches, .*: pass -repair with the number of steps /;
+
 const always: Case[] = [
-  ["a pending file", "a b", "a b c", 2, /-baseline 2 to adopt the database$/],
-  ["no pending file", "a b", "a b", 2, /-baseline 2 /],
-  ["no applied file", "", "a b", 0, /none of these steps: pass -repair 0 /],
-  ["a file that was recorded twice", "a b b", "a b c", 2, /-baseline 2 to adopt the database$/],
-  ["a checkout with CRLF", "a b", "a^ b^ c^", 2, /-baseline 2 to adopt the database$/],
-  ["rows from a checkout with CRLF", "a^ b^", "a b c", 2, /-baseline 2 to adopt the database$/],
-  ["an edited file", "a b", "a b' c", 2, /-baseline 2 /],
-  ["a new file with the SQL of an old one", "a b", "a b c=a", 2, /-baseline 2 /],
-  ["a merged file that was skipped", "a c", "a b c", null, /but not the earlier .* -repair 3$/],
-  ["a skipped first file", "b", "a b", null, /but not the earlier .* -repair 2$/],
-  ["a merged file that was applied late", "a c b", "a b c d", 3, /-baseline 3 /],
-  ["a squash", "a b c", "s t", 1, /none of these steps: pass -repair 1 /],
-  ["a squash that the tool has recorded", "a b c s", "s t u v w", 1, /-baseline 1 .* if it has had other steps/],
-  ["a squash of the first files", "a b c", "s c t u", 2, /-baseline 2 .* if it has had other steps/],
-  ["a removed file", "a b c", "a c d", 2, /-baseline 2 .* if it has had other steps/],
+  ["a pending file", "a b", "a b c", [2], /-baseline 2 to adopt the database$/],
+  ["no pending file", "a b", "a b", [2], /-baseline 2 /],
+  ["no applied file", "", "a b", [0], /records no step: pass -baseline 0$/],
+  ["a file that was recorded twice", "a b b", "a b c", [2], /-baseline 2 to adopt the database$/],
+  ["a checkout with CRLF", "a b", "a^ b^ c^", [2], /-baseline 2 to adopt the database$/],
+  ["rows from a checkout with CRLF", "a^ b^", "a b c", [2], /-baseline 2 to adopt the database$/],
+  ["a new file with the SQL of an old one", "a b", "a b c=a", [2], /-baseline 2 /],
+  ["a merged file that was skipped", "a c", "a b c", [], /but not the earlier .* -repair 3$/],
+  ["a skipped first file", "b", "a b", [], /but not the earlier .* -repair 2$/],
+  ["a merged file that was applied late", "a c b", "a b c d", [3], /-baseline 3 /],
+  ["a squash that the tool has recorded", "a b c s", "s t u v w", [1], /-baseline 1 to adopt the database$/],
+  ["a squash of the last files", "a b c", "a s", [2], noNumber],
+  ["a last file that was generated again with other SQL", "a b", "a c d", [2], noNumber],
+  ["a file that was removed, or replaced in its position", "a x c", "a b c d", [3], noNumber],
+  ["a file that was removed, or replaced at the end", "a b c", "a c d", [3], noNumber],
+  ["a removed file and no other", "a b c", "a c", [2], /-baseline 2 to adopt the database$/],
+  ["more skipped files than removed ones", "a x d", "a b c d", [], noNumber],
 ];
 const withTimes: Case[] = [
-  ["only edited files", "a b", "a' b' c", 2, /-baseline 2 to adopt the database$/],
-  ["a skipped file before an edited one", "a c", "a b c'", null, /but not the earlier/],
-  ["a skipped file in place of a removed one", "a x c", "a b c", null, /but not the earlier/],
-  ["a new file in place of a removed one", "a x", "a b", 1, /-baseline 1 .* if it has had other steps/],
-  ["a squash with as many files as rows", "a b c", "s t u", 1, /none of these steps: pass -repair 1 /],
-  ["a file that was generated again", "a b", "a c=b d", 2, /-baseline 2 to adopt the database$/],
+  ["an edited file", "a b", "a b' c", [2], /-baseline 2 /],
+  ["only edited files", "a b", "a' b' c", [2], /-baseline 2 to adopt the database$/],
+  ["a skipped file before an edited one", "a c", "a b c'", [], /but not the earlier/],
+  ["a file that was generated again", "a b", "a c=b d", [2], /-baseline 2 to adopt the database$/],
+  ["a squash, or only new files", "a b c", "s t u v", [1, 2, 3], noNumber],
+  ["a squash of the first files", "a b c", "s c t u", [2, 3], noNumber],
+  ["a squash of the last files before new ones", "a b c", "a s t u", [2, 3], noNumber],
 ];
-const withoutTimes: Case[] = [["only edited files", "a b", "a' b' c", 2, /none of these steps: .* or -repair 2 /]];
+const withoutTimes: Case[] = [
+  ["an edited file", "a b", "a b' c", [2], noNumber],
+  ["only edited files, or a squash", "a b", "a' b' c", [2], noNumber],
+];
 const failures: Case[] = [
-  ["a failed file", "a b!", "a b c", 1, /failed, perhaps halfway: .* -repair 2, or undo it and pass -baseline 1$/],
-  ["a failed first file", "a!", "a b", 0, /failed, perhaps halfway/],
-  ["a file that was rolled back", "a b-", "a b c", 1, /-baseline 1 to adopt the database$/],
-  ["a failed file that was resolved", "a b- b", "a b c", 2, /-baseline 2 to adopt the database$/],
-  ["a gap from a rollback", "a b- c", "a b c", null, /but not the earlier/],
+  ["a failed file", "a b!", "a b c", [1], /failed, perhaps halfway: .* -repair 2, or undo it and pass -baseline 1$/],
+  ["a failed first file", "a!", "a b", [0], /failed, perhaps halfway/],
+  ["a file that was rolled back", "a b-", "a b c", [1], /-baseline 1 to adopt the database$/],
+  ["a failed file that was resolved", "a b- b", "a b c", [2], /-baseline 2 to adopt the database$/],
+  ["a gap from a rollback", "a b- c", "a b c", [], /but not the earlier/],
 ];
 
 describe.each([
@@ -134,6 +144,23 @@ test("a user_version doesn't hide a gap, and a repair passes over it", async () 
   await expect(db.migrate(steps)).rejects.toThrow(/not the earlier 0001.sql: .* -repair 3$/);
   await db.migrate(steps, { repair: 3, onWarning: () => {} });
   expect(await db.query("SELECT * FROM ran")).toEqual([{ letter: "d" }]);
+});
+
+test.each([0, 1])("the rows and the steps without a match are named at version %i", async (version) => {
+  const db = await migratedBy([prisma, "a b c d"]);
+  const steps = stepsOf("a b s", inDirectories);
+  await db.exec(`PRAGMA user_version=${version}`);
+  await expect(db.migrate(steps)).rejects.toThrow(
+    /records \d+_C, \d+_D, which no step matches, but not \d+_S\/migration.sql/,
+  );
+});
+
+test("a repair of 0 runs a directory of only new steps", async () => {
+  const db = await migratedBy([drizzle0, "a b"]);
+  const steps = stepsOf("c d", withJournal);
+  await expect(db.migrate(steps)).rejects.toThrow("if these steps are all new, pass -repair 0");
+  await db.migrate(steps, { repair: 0 });
+  expect(await db.query("SELECT * FROM ran")).toEqual([{ letter: "c" }, { letter: "d" }]);
 });
 
 test("a user_version may stand in for the baseline", async () => {

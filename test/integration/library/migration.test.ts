@@ -186,7 +186,7 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     for (const [name, sql] of Object.entries(journals)) await db.database(name).exec(`${steps[0]}; ${sql}`);
     const { failed } = await db.databases.migrate(steps, { baseline: 1 });
     expect(await versions(db)).toEqual({ ahead: 0, behind: 0, prisma: 2, twice: 2 });
-    expect(failed.get("ahead")?.message).toContain("__drizzle_migrations records none of these steps");
+    expect(failed.get("ahead")?.message).toContain("__drizzle_migrations records 1, 2, which no step matches");
     expect(await db.database("ahead").migrate(steps, { baseline: 2 })).toEqual({ from: 0, to: 2 });
   });
 

@@ -202,7 +202,7 @@ test.each([
 });
 
 const prices = [
-  "CREATE TABLE price(cents); INSERT INTO price VALUES(20); CREATE VIEW IF NOT EXISTS v AS SELECT * FROM price",
+  "CREATE TABLE price(cents); INSERT INTO price VALUES(20); CREATE VIEW v AS SELECT * FROM price",
   "CREATE TABLE copy AS SELECT * FROM price; UPDATE price SET cents = cents * 100",
 ];
 
@@ -222,6 +222,17 @@ test.each([
   if (verdict === "is refused") await expect(migration).rejects.toThrow(`is ${version}, but 2 steps are recorded`);
   else expect(await migration).toEqual({ from: version, to: 2 });
   expect(await column(db, "SELECT cents FROM price")).toEqual([2000]);
+});
+
+test("starting over drops only the views that steps create, and only if the first step commits", async () => {
+  const steps = [table, 'CREATE VIEW "Later view" AS SELECT a FROM t'];
+  const viewsSql = "SELECT name FROM sqlite_schema WHERE type = 'view' ORDER BY name";
+  const db = await migrated(steps);
+  await db.exec("DROP TABLE t; CREATE VIEW own AS SELECT 1; PRAGMA user_version=0");
+  await expect(db.migrate(steps.with(0, "SELECT 1;\nSELECT missing"))).rejects.toMatchObject({ stepLine: 2 });
+  expect(await column(db, viewsSql)).toEqual(["Later view", "own"]);
+  expect(await db.migrate(steps)).toEqual({ from: 0, to: 2 });
+  expect(await column(db, viewsSql)).toEqual(["Later view", "own"]);
 });
 
 test("a load that fails leaves the history as it is", async () => {

@@ -1,7 +1,7 @@
 import { messageOf } from "../../base/mod.ts";
 import { anyCopy, failure, hasCode, type MigrateAllOptions, type Migrated, type MigrationStep } from "../calls/mod.ts";
 import type { Surrounding } from "./orphans.ts";
-import { type KnownStep, labelOf, type Plan, type PlanOptions, planMigration, rowOf } from "./plan.ts";
+import { type KnownStep, labelOf, type Plan, type PlanOptions, planMigration, rowOf, startsOver } from "./plan.ts";
 import {
   countingStatements,
   guardStatements,
@@ -15,6 +15,7 @@ import {
 import { type ParsedStep, parseStep, withSemicolons } from "./steps.ts";
 import type { MigrationTarget } from "./target.ts";
 import { otherToolRefusal } from "./tools.ts";
+import { droppingViews } from "./traces.ts";
 import { runStep } from "./transaction.ts";
 
 /** The library's options, and those that only `quolite migrate` uses. */
@@ -140,7 +141,12 @@ export class Migration {
     record: readonly RecordedStep[],
   ): Promise<MigrationState | null> {
     try {
-      return await commit(target, state, this.#parse(step), recording(state, record));
+      // Leftover views go with the first step, because a run that resumes later no longer starts over.
+      const hasLeftovers = startsOver(state) && state.record.length > 0;
+      const parsed = hasLeftovers
+        ? parseStep(droppingViews(this.steps.map(({ sql }) => sql)) + step.sql)
+        : this.#parse(step);
+      return await commit(target, state, parsed, recording(state, record));
     } catch (error) {
       if (!hasCode(error, "SQLITE_FULL") || state.record.length > 0 || this.options.repair !== undefined) throw error;
       const counted = { ...state, version: record.length };

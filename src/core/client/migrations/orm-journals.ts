@@ -1,11 +1,11 @@
 /**
  * Finds the steps that Drizzle or Prisma has applied. A row identifies a step by its name, the SHA-256 of its file, or the time at which it
- * was generated. Rows that identify none stand for edited steps if all rows are in their steps' positions, and those steps have no time
- * that says otherwise. Failing that, they stand at most for the first step, into which they were squashed.
+ * was generated. Rows that identify none may have been removed, or replaced by steps without a row, as after a squash. Only the user
+ * knows, so no baseline is advised then. One is accepted if it counts at least one such step, and at most one for each such row.
  */
 import { hexOf } from "../../base/mod.ts";
 import { stemOf } from "./journals.ts";
-import type { KnownStep } from "./plan.ts";
+import { type KnownStep, labelOf } from "./plan.ts";
 import { type MigrationTarget, readRows } from "./target.ts";
 
 export const ormTables = ["__drizzle_migrations", "_prisma_migrations"];
@@ -16,7 +16,7 @@ type Rule = (row: Row, step: KnownStep & { readonly hashes: readonly string[] })
 
 const isFinished = (row: Row): boolean => row.finished_at !== null;
 const nameOf = (row: Row): unknown => row.name ?? row.migration_name;
-const secondOf = (step?: KnownStep): string | undefined => /^\d{14}/.exec(stemOf(step?.name ?? ""))?.[0];
+const secondOf = (step: KnownStep): string | undefined => /^\d{14}/.exec(stemOf(step.name ?? ""))?.[0];
 const hasName: Rule = (row, { name }) => stemOf(`${nameOf(row)}`) === stemOf(name ?? "");
 const hasHash: Rule = (row, { hashes }) => hashes.includes(`${row.hash ?? row.checksum}`);
 const hasTime: Rule = (row, step) => {
@@ -34,12 +34,21 @@ const hashOf = async (text: string): Promise<string> =>
 const hashesOf = (sql: string): Promise<string[]> =>
   Promise.all(["$&", "\n", "\r\n"].map((lineEnd) => hashOf(sql.replace(/\r?\n/g, lineEnd))));
 
-/** Returns each step's state, and the number of steps up to the last applied one that a row identifies. */
+export interface OrmComparison {
+  readonly states: readonly State[];
+  readonly certainCount: number;
+  /** The refusal, if steps without a row may replace rows without a step. */
+  readonly doubt: string | null;
+  /** Whether the baseline is plausible. These tools always require one. */
+  readonly accepts: boolean;
+}
+
 export async function compareWithOrm(
   target: MigrationTarget,
   table: string,
   steps: readonly KnownStep[],
-): Promise<{ states: State[]; certainCount: number; hasUnknown: boolean }> {
+  baseline = -1,
+): Promise<OrmComparison> {
   const rows = (await readRows<Row>(target, `SELECT * FROM ${table}`)).filter((row) => !row.rolled_back_at);
   // Concurrent runners and further attempts record a step twice.
   const unique = [...new Map(rows.map((row) => [nameOf(row) ?? `${row.created_at} ${row.hash}`, row])).values()];
@@ -54,12 +63,20 @@ export async function compareWithOrm(
       pairs.set(row, at);
     }
   const certainCount = states.lastIndexOf("applied") + 1;
-  const positions = unique.filter(isFinished).map((row) => pairs.get(row));
-  const hasUnknown = positions.includes(undefined);
-  const mayBeEdited = (at: number): boolean => states[at] === "absent" && !steps[at]?.createdMs && !secondOf(steps[at]);
-  if (positions.every((found, at) => (found === undefined ? mayBeEdited(at) : found === at)))
-    states.fill("applied", 0, positions.length);
-  else if (hasUnknown && states[0] === "absent") states[0] = "applied";
+  // The first step sums up whatever the tool recorded before it.
+  const start = unique.findIndex((row) => pairs.get(row) === 0);
+  const unknown = unique.filter((row, at) => at > start && isFinished(row) && !pairs.has(row));
+  const unmatched = steps.filter((_, at) => states[at] === "absent");
+  // An edited step without a time can't be recognized, so each row may well have a step of its own.
+  const hasTimes = steps.some((step) => step.createdMs ?? secondOf(step));
+  const replacingMin = Math.min(unknown.length, unmatched.length, hasTimes ? 1 : Infinity);
+  const replacing = unmatched.filter(({ number }) => number <= baseline).length;
+  const coversApplied = baseline >= certainCount && !states.slice(0, baseline).includes("failed");
+  const accepts = coversApplied && replacing >= replacingMin && replacing <= unknown.length;
+  const doubt =
+    `${table} records ${unknown.map((row) => nameOf(row) ?? row.created_at).join(", ")}, which no step matches, but not ` +
+    `${unmatched.map(labelOf).join(", ")}: pass -repair with the number of steps that it has had, ` +
+    "as after a squash; if these steps are all new, pass -repair 0";
   while (states.at(-1) === "absent") states.pop();
-  return { states, certainCount, hasUnknown };
+  return { states, certainCount, doubt: replacingMin > 0 ? doubt : null, accepts };
 }

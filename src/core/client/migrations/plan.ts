@@ -141,7 +141,7 @@ function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly Know
   const ahead = `the database has version ${version}, but the steps end at ${steps.length}`;
   if (options.allowAhead) return { type: "ahead", applied, warnings: [...warnings, ahead] };
   warnings.push(
-    `${gone} was applied, but is gone: after a rollback pass -allow-ahead (allowAhead), or after a squash ${repairCure}`,
+    `${gone} was applied, but is gone: after a rollback pass -allow-ahead, or after a squash ${repairCure}`,
   );
   return conflict(ahead);
 }
@@ -154,17 +154,17 @@ function lowVersionAdvice({ version, record }: MigrationState, pairs: Pairs): st
     return `${found}: ${raise}, as after loading a dump by sqlite3. Otherwise set user_version to the number of steps that it has had`;
   const isInOrder = record.slice(0, version).every((row) => (pairs.get(row)?.number ?? Infinity) <= version);
   const shorten = isInOrder
-    ? `pass -repair ${version} (repair)`
+    ? `pass -repair ${version}`
     : `run DELETE FROM quolite_migrations WHERE position > ${version}`;
   const next = record[version]?.name ?? `step ${version + 1}`;
   return `${found}: if the data lacks ${next}, as after loading an older dump, ${shorten} to continue from there. Only ${raise}`;
 }
 
 /** Only the user knows what a file contains, so each number comes with the step that it stands for. */
-export function repairAdvice(steps: readonly KnownStep[], counts: readonly number[]): string {
+function repairAdvice(steps: readonly KnownStep[], counts: readonly number[]): string {
   const choices = [...new Set(counts.map((count) => Math.max(0, Math.min(count, steps.length))))].map((count) => {
     const last = steps[count - 1];
-    return `-repair ${count} (repair) to record ${last ? `the steps up to ${labelOf(last)}` : "no step"} as applied`;
+    return `-repair ${count} to record ${last ? `the steps up to ${labelOf(last)}` : "no step"} as applied`;
   });
   return `pass ${choices.join(", or ")}`;
 }
@@ -243,6 +243,6 @@ function planRest(
   if (first === undefined || later === undefined || outOfOrder) return { type: "run", applied, pending, warnings };
   const message =
     `${labelOf(first)} is new, but comes before ${labelOf(later)}, which was applied: ` +
-    "move it to the end, or pass -out-of-order (outOfOrder) to apply it now";
+    "move it to the end, or pass -out-of-order to apply it now";
   return { type: "conflict", message, applied, warnings };
 }

@@ -70,13 +70,13 @@ const stampQuery = `SELECT format('%d %d %s', user_version, (SELECT count(*) FRO
 /** Returns the statements that begin a step's transaction. They fail unless the database is still in the state that was planned for. */
 export const guardStatements = (state: MigrationState): string[] => [
   "CREATE TABLE IF NOT EXISTS quolite_migrations(position INTEGER PRIMARY KEY, name TEXT, hash TEXT NOT NULL, edited_hash TEXT)",
-  `${raise("'another migration was faster'")} WHERE (${stampQuery}) <> ${quotedText(stampOf(state))}`,
+  `${raise("'the version has changed'")} WHERE (${stampQuery}) <> ${quotedText(stampOf(state))}`,
 ];
 
 /** Returns the statements around a step that is only counted, in a database without a record. */
 export const countingStatements = ({ version }: MigrationState, newVersion: number): Surrounding => ({
   before: [
-    `${raise("'another migration was faster'")} WHERE (SELECT user_version FROM temp.pragma_user_version) <> ${version}`,
+    `${raise("'the version has changed'")} WHERE (SELECT user_version FROM temp.pragma_user_version) <> ${version}`,
   ],
   after: [`PRAGMA user_version=${newVersion}`],
 });

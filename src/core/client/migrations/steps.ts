@@ -63,10 +63,9 @@ function* eachStatement(text: string): Generator<{ sql: string; line: number }> 
 function requirePairs(boundaries: readonly Boundary[]): void {
   const repeated = boundaries.find(({ type }, at) => type === boundaries[at - 1]?.type);
   if (repeated?.type === "begin")
-    throw refusal(repeated.line, "BEGIN is inside another transaction: add a COMMIT before it, or remove it");
+    throw refusal(repeated.line, "BEGIN is inside another transaction: remove it, or add a COMMIT");
   const unpaired = repeated ?? (boundaries.length % 2 === 1 ? boundaries.at(-1) : undefined);
-  if (unpaired?.type === "begin")
-    throw refusal(unpaired.line, "BEGIN has no COMMIT: check that the step is complete, and add one");
+  if (unpaired?.type === "begin") throw refusal(unpaired.line, "BEGIN has no COMMIT: add one if the step is complete");
   if (unpaired?.type === "commit")
     throw refusal(unpaired.line, "COMMIT has no BEGIN: remove it, because each step runs in a transaction");
 }

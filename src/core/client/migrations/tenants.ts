@@ -118,7 +118,7 @@ export class TenantMigration {
     const found = [...examples.values()].sort().join(", ");
     throw failure(
       "VERSION_UNKNOWN",
-      `the databases to repair have had different steps (${found}): apply the old steps to all of them first, or repair them one by one`,
+      `the databases to repair have had different steps (${found}): apply the old steps first, or repair each one`,
     );
   }
 }

@@ -5,8 +5,8 @@
  */
 import { codeOf, foldCase } from "../../sql/words/mod.ts";
 import { baseNameOf, type Journal, type JournalEntry, readJournals, readTables, stemOf } from "./journals.ts";
-import { compareWithOrm, ormTables, type State } from "./orm-journals.ts";
-import { type KnownStep, labelOf, repairAdvice } from "./plan.ts";
+import { compareWithOrm, type OrmComparison, ormTables, type State } from "./orm-journals.ts";
+import { type KnownStep, labelOf } from "./plan.ts";
 import type { MigrationTarget } from "./target.ts";
 import { readTraces } from "./traces.ts";
 
@@ -25,18 +25,20 @@ export async function otherToolRefusal(
   const all = journals.flatMap((journal) => compare(journal, steps) ?? []);
   const comparisons = await withoutLookalikes(target, all, steps, version > 0 ? version : (baseline ?? 0), warn);
   for (const { name: table } of tables.filter((one) => !others.includes(one)))
-    comparisons.push({ ...(await compareWithOrm(target, table, steps)), table, matchedBy: "name" });
+    comparisons.push({ ...(await compareWithOrm(target, table, steps, baseline)), table, matchedBy: "name" });
   const surest = comparisons.toSorted((a, b) => a.certainCount - b.certainCount).at(-1);
-  if (version === 0 && surest?.hasUnknown !== undefined) return ormRefusal(surest, steps, baseline);
+  if (surest === undefined) return null;
+  const { table, states, certainCount, doubt, accepts } = surest;
+  if (version > 0) {
+    // The application may have set the version itself. Only names are evidence enough against it.
+    if (certainCount <= version) return null;
+    if (doubt || states.includes("absent", version)) return refusalOf(surest, steps);
+    return `user_version is ${version}, but ${table} records ${steps.map(labelOf)[certainCount - 1]}: pass -repair ${certainCount} to adopt the database`;
+  }
+  if (accepts !== undefined)
+    return accepts ? null : (refusalOf(surest, steps) ?? `${table} records no step: pass -baseline 0`);
   // If a project has changed tools, the journal that reaches furthest gives the right advice.
   for (const comparison of comparisons.sort((a, b) => b.states.length - a.states.length)) {
-    if (version > 0) {
-      // The application may have set the version itself. Only names are evidence enough against it.
-      const { table, states, certainCount } = comparison;
-      if (certainCount <= version) continue;
-      if (states.includes("absent", version)) return refusalOf(comparison, steps);
-      return `user_version is ${version}, but ${table} records ${steps.map(labelOf)[certainCount - 1]}: pass -repair ${certainCount} to adopt the database`;
-    }
     const refusal = refusalOf(comparison, steps, baseline);
     if (refusal !== null && (await concernsSteps(target, comparison, steps, baseline, warn))) return refusal;
   }
@@ -98,18 +100,16 @@ function keyOf(name: string): FileKey {
 
 type Entry = JournalEntry & FileKey;
 
-interface Comparison {
+interface Comparison extends Partial<OrmComparison> {
   readonly table: string;
   /** What the journal says about each step, up to the last one that it records. */
   readonly states: readonly State[];
-  readonly matchedBy: "name" | "number" | "number despite name" | "position";
+  readonly matchedBy: "name" | "number" | "other name" | "position";
   /** The number of steps up to the last one that the journal identifies beyond doubt. */
   readonly certainCount: number;
   /** Whether the steps reach as far as the journal does. */
   readonly isComplete?: boolean;
   readonly isCandidate?: boolean;
-  /** Only for Drizzle and Prisma: whether some rows identify no step. */
-  readonly hasUnknown?: boolean;
 }
 
 const isSame = (a: FileKey, b: FileKey): boolean => a.version === b.version && a.description === b.description;
@@ -136,7 +136,7 @@ function compare({ table, entries: rows, isCandidate }: Journal, steps: readonly
     entries = entries.filter((entry) => entry.description !== "" || keys.some((key) => matches(entry, key)));
   if (certainCount > 0) matchedBy = "name";
   else if (keys[0]?.version) {
-    matchedBy = entries.some(({ description }) => description === "") ? "number" : "number despite name";
+    matchedBy = entries.some(({ description }) => description === "") ? "number" : "other name";
   } else {
     matchedBy = "position";
     keys = steps.map((_, index) => keyOf(`${index + 1}`));
@@ -186,7 +186,7 @@ async function concernsSteps(
   const scripts = repeated.map(({ sql }) => sql);
   const traces = await readTraces(target, scripts);
   // The same number with another description is another file, unless everything else says that it was renamed.
-  if (matchedBy === "number despite name") return traces === "found" && isComplete === true && baseline === undefined;
+  if (matchedBy === "other name") return traces === "found" && isComplete === true && baseline === undefined;
   if (traces !== "unknown") return traces === "found";
   if (baseline !== undefined) return true;
   // A history begins by creating something, so these steps are new, unless its beginning is gone. That guess must not delete data.
@@ -199,15 +199,16 @@ async function concernsSteps(
 
 /** Returns what contradicts the baseline, assuming that the journal is about these steps. */
 function refusalOf(
-  { table, states, matchedBy, isComplete, isCandidate, hasUnknown }: Comparison,
+  { table, states, matchedBy, isComplete, isCandidate, doubt }: Comparison,
   steps: readonly KnownStep[],
   baseline = 0,
 ): string | null {
+  if (doubt) return doubt;
   const labels = steps.map(labelOf);
   const count = states.length;
   const last = labels[count - 1];
-  // We can't tell how an unknown tool marks a step that has failed or was undone, nor what an unknown row stands for.
-  const ifWrong = isCandidate || hasUnknown ? "; if it has had other steps, pass their number with -repair" : "";
+  // We can't tell how an unknown tool marks a step that has failed or was undone.
+  const ifWrong = isCandidate ? "; if that is wrong, pass -repair with the number of steps that it has had" : "";
   const ifNew = matchedBy === "name" ? ifWrong : "; if these steps are all new, pass -baseline 0";
   // A baseline vouches for the steps that ran before the journal began.
   const first = states.findIndex((state) => state !== "absent");
@@ -225,13 +226,4 @@ function refusalOf(
   if (matchedBy === "position" && !isComplete)
     return `${table} shows that another tool has migrated this database: pass -baseline with the number of steps that it has had${ifNew}`;
   return `${table} shows that another tool has applied the steps up to ${last}: pass -baseline ${count} to adopt the database${ifNew}`;
-}
-
-/** After Drizzle or Prisma, the baseline must be exactly the steps that the tool has applied. */
-function ormRefusal(comparison: Comparison, steps: readonly KnownStep[], baseline: number | undefined): string | null {
-  const { table, states, certainCount } = comparison;
-  const count = states.lastIndexOf("applied") + 1;
-  if (baseline === count && states.slice(0, count).every((state) => state === "applied")) return null;
-  if (certainCount > 0 || states.includes("failed")) return refusalOf(comparison, steps);
-  return `${table} records none of these steps: ${repairAdvice(steps, [Math.min(count, 1), count, 0])}`;
 }

@@ -1,5 +1,5 @@
 /** Looks in a database's schema for what some steps would have left there, as evidence of whether they have run. */
-import { nameOf, tokensOf, wordOf } from "../../sql/words/mod.ts";
+import { nameOf, quotedName, tokensOf, wordOf } from "../../sql/words/mod.ts";
 import { type MigrationTarget, readRows } from "./target.ts";
 
 /** "unknown" is the result for steps that only change rows, or only replace what exists. */
@@ -9,7 +9,7 @@ export type Traces = "found" | "missing" | "unknown";
 const fillers = ["if", "not", "exists", "unique", "virtual", "column", "main", "."];
 
 /** Returns the objects that the SQL creates and keeps, and the columns that it adds as `table.column`. */
-function namesLeftBy(scripts: readonly string[]): Set<string> {
+function namesLeftBy(scripts: readonly string[], kinds = ["table", "index", "view", "trigger"]): Set<string> {
   const tokens = scripts.flatMap((sql) => tokensOf(sql)).filter((token) => !fillers.includes(wordOf(token)));
   const left = new Set<string>();
   const dropped = new Set<string>();
@@ -17,7 +17,7 @@ function namesLeftBy(scripts: readonly string[]): Set<string> {
     const verb = wordOf(token);
     if (!["create", "drop", "alter"].includes(verb)) continue;
     const [kind = "", name = "", action, column, newName = ""] = tokens.slice(at + 1, at + 6).map(nameOf);
-    if (!["table", "index", "view", "trigger"].includes(kind)) continue;
+    if (!kinds.includes(kind)) continue;
     if (verb === "create") left.add(name);
     else if (verb === "drop") {
       // A table that the steps have created stays theirs if they rebuild it.
@@ -28,6 +28,10 @@ function namesLeftBy(scripts: readonly string[]): Set<string> {
   }
   return left;
 }
+
+/** Returns SQL that drops the views which the scripts create. It adds no line, so a step can follow it and keep its line numbers. */
+export const droppingViews = (scripts: readonly string[]): string =>
+  [...namesLeftBy(scripts, ["view"])].map((name) => `DROP VIEW IF EXISTS ${quotedName(name)};`).join("");
 
 // New steps often define an index, a view or a trigger again, so only tables and columns show that a step has run.
 const namesQuery = `SELECT lower(name) AS name, type = 'table' AS isEvidence FROM sqlite_schema

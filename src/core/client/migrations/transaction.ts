@@ -121,8 +121,7 @@ async function runWithActions(run: StepRun, { statements }: ParsedStep, scope: S
   if (first !== undefined)
     run.target.warn(
       `foreign key actions such as ON DELETE CASCADE ${rehearsedRows(first) === undefined ? "might" : "would"} have changed rows ` +
-        `at line ${first.line}, but did not run, because the step leaves no orphans without them: ` +
-        "if those rows should change, delete or update them in a new step",
+        `at line ${first.line}, but did not run for REPLACE: if needed, delete or update them in a new step`,
     );
   return outcome;
 }
