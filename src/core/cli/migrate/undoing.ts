@@ -33,8 +33,8 @@ export function mayUndo(later: string, earlier: string): boolean {
 }
 
 /**
- * Returns whether `later` takes back a change of `earlier`. Updating other rows doesn't, nor does removing a scratch object. A rebuild may
- * create again what it has dropped, but not under a heading, where the same SQL restores a table from its copy.
+ * Returns whether `later` takes back a change of `earlier`. Updating other rows doesn't, nor does removing a scratch object. A forward step
+ * may create again an index, a view or a trigger that it has dropped, and a rebuild also its table. Under a heading, the same SQL restores them.
  */
 export function undoes(later: readonly Statement[], earlier: readonly Statement[], isUnderHeading: boolean): boolean {
   const all = [...earlier, ...later];
@@ -47,8 +47,12 @@ export function undoes(later: readonly Statement[], earlier: readonly Statement[
     later.filter(({ verb, picks }) => verb !== "update" || picks.every((value) => known.has(value))),
   ).filter((effect) => !scratch.has(keyOf(effect)));
 
-  const mayRecreate = carriers.length > 0 && !isUnderHeading;
-  const done = distinctEffects(earlier).filter(({ type, part }) => !(mayRecreate && type === "remove" && !part));
+  const isRebuild = carriers.length > 0 && !isUnderHeading;
+  const isRedefinition = ({ verb, names: [, kind] }: Statement): boolean =>
+    verb === "drop" && kind !== "table" && !isUnderHeading;
+  const done = distinctEffects(earlier.filter((statement) => !isRedefinition(statement))).filter(
+    ({ type, part }) => !(isRebuild && type === "remove" && !part),
+  );
   const isReversed = (effect: Effect): boolean =>
     suspects.some((other) => other.part === effect.part && areOpposed(other, effect));
 

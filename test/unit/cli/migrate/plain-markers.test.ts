@@ -60,9 +60,6 @@ const undoing: readonly Halves[] = [
   ["INSERT INTO t VALUES('seed 1');", "DELETE FROM t WHERE name LIKE 'seed%';"],
   ["UPDATE t SET a = a * 100;", "UPDATE t SET a = a / 100 WHERE a >= 0;"],
   ["UPDATE t SET a = 'new' WHERE a = 'old';", "UPDATE t SET a = 'old' WHERE a = 'new';"],
-  ["DROP INDEX i;", "CREATE UNIQUE INDEX i ON t(a);"],
-  ["DROP VIEW IF EXISTS v;", "CREATE VIEW v AS SELECT 1;"],
-  ["DROP TRIGGER g;", "UPDATE t SET a = 1;\nCREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;"],
   ["DROP TABLE a;", "CREATE TABLE a(x);"],
   ["DELETE FROM t;", "INSERT INTO t VALUES(1);"],
   ["INSERT INTO t(name) VALUES('new');", "DELETE FROM t WHERE id = 7;"],
@@ -100,8 +97,11 @@ const forward: readonly Halves[] = [
   ["UPDATE t SET a = 1;", "DELETE FROM t WHERE id = 7;"],
 ];
 
-/** The same SQL can be a step with its undoing, or one rebuild. */
+/** The same SQL can be a step with its undoing, or one redefinition or rebuild. */
 const ambiguous: readonly Halves[] = [
+  ["DROP INDEX i;", "CREATE UNIQUE INDEX i ON t(a);"],
+  ["DROP VIEW IF EXISTS v;", "CREATE VIEW v AS SELECT 1;"],
+  ["DROP TRIGGER g;", "UPDATE t SET a = 1;\nCREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;"],
   [
     "CREATE TABLE c AS SELECT * FROM t;\nDROP TABLE t;",
     "CREATE TABLE t(a);\nINSERT INTO t SELECT a FROM c;\nDROP TABLE c;",
