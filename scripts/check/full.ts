@@ -105,11 +105,19 @@ const atOneGigabyte = (file: string): Step =>
 
 const endToEnd = (dir: string): Step => files(`${dir} tests`, slow, `test/e2e/${dir}/`);
 
+const jitProgram = "dist/quolite-jit";
+
 /** These mostly wait, or last for a fixed time, so they run beside other steps. */
 const stressSteps: readonly Step[] = [
   script("windows under wine", "check/wine"),
   script("96 MB of memory", "stress/small-machine"),
   script("encrypted backups in 96 MB", "stress/small-machine", "--encrypted"),
+  command(
+    "128 MB with JIT compilers",
+    "sh",
+    "-c",
+    `node scripts/build/compile.ts --jit --out=${jitProgram} && node scripts/stress/small-machine.ts --memory=128 --program=${jitProgram}`,
+  ),
   script("greedy clients", "stress/greedy-clients"),
   script("soak", "stress/soak", "--minutes=18", "--memory=200"),
   script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
