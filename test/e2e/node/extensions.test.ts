@@ -142,3 +142,17 @@ test.runIf(process.platform === "linux")(
     expect((await startNode("node", join(tempDir, "package"), flags)).output).not.toMatch(warning);
   },
 );
+
+test("a node starts and searches vectors without SIMD instructions, as on a processor that lacks AVX", async () => {
+  const under = ["env", "BUN_JSC_useWasmSIMD=0"];
+  const server = await ServerProcess.start({ runtime: "compiled", dir: join(workspace(), "data"), under });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  await post(server.url, "/db/execute", [
+    "CREATE TABLE e(id INTEGER PRIMARY KEY, v F32_BLOB(2))",
+    "CREATE INDEX near ON e(libsql_vector_idx(v))",
+    "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200) INSERT INTO e SELECT i, vector32(json_array(1, i)) FROM n",
+  ]);
+  const nearest = "SELECT id FROM vector_top_k('near', '[1, 20]', 1)";
+  const answer = await post(server.url, "/db/query", [nearest, "SELECT vector_distance_l2('[0, 0]', '[3, 4]')"]);
+  expect(JSON.parse(answer).results).toMatchObject([{ values: [[20]] }, { values: [[5]] }]);
+});

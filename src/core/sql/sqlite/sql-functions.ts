@@ -145,7 +145,8 @@ export class SqlFunctions {
       if ("add" in added) return { name, parameters: 1, isDeterministic: true, calls: numbers };
       const head = { name, parameters: added.parameters ?? -1, isDeterministic: added.isDeterministic };
       if ("begin" in added) return { ...head, calls: added.isWindow ? windows : { ...windows, inverse: 0, value: 0 } };
-      return { ...head, calls: added.inWasm === undefined ? general : heap.install("v(pip)", added.inWasm(imports)) };
+      const inWasm = added.inWasm?.(imports) ?? null;
+      return { ...head, calls: inWasm === null ? general : heap.install("v(pip)", inWasm) };
     });
   }
 

@@ -18,13 +18,24 @@ export function distanceOf(metric: Metric, a: ArrayLike<number>, b: ArrayLike<nu
   return metric === "l2" ? Math.sqrt(squares) : Math.max(0, 1 - product / Math.sqrt(squaresA * squaresB));
 }
 
-let compiled: WebAssembly.Module | undefined;
+let compiled: WebAssembly.Module | null | undefined;
+
+/** Returns null without WASM's SIMD instructions, which Bun turns off on x64 processors that lack AVX. */
+function compile(): WebAssembly.Module | null {
+  try {
+    return new WebAssembly.Module(Uint8Array.from(atob(distancesWasm), (byte) => byte.charCodeAt(0)));
+  } catch (error) {
+    if (error instanceof WebAssembly.CompileError) return null;
+    throw error;
+  }
+}
 
 /** Returns `SqlFunction.inWasm` for a function of `distances.wat`. `read` turns a text into 32-bit floats, or throws. */
 export const inWasm =
   (name: Metric | "may_be_near", read?: (value: SqlArgument) => Uint8Array) =>
-  ({ sqlite, call, converting }: WasmImports): CFunction => {
-    compiled ??= new WebAssembly.Module(Uint8Array.from(atob(distancesWasm), (byte) => byte.charCodeAt(0)));
+  ({ sqlite, call, converting }: WasmImports): CFunction | null => {
+    if (compiled === undefined) compiled = compile();
+    if (compiled === null) return null;
     const readOrNull = converting((value) => {
       try {
         return read?.(value) ?? null;

@@ -272,7 +272,8 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
 
   return {
     functions: [
-      { name: filterFunction, parameters: 2, isDeterministic: false, call: () => null, inWasm: inWasm("may_be_near") },
+      // Without WASM, the filter passes every row on to the exact distance.
+      { name: filterFunction, parameters: 2, isDeterministic: false, call: () => 1, inWasm: inWasm("may_be_near") },
       // A function that is not deterministic would keep a transaction from being replayed.
       { name: distanceFunction, parameters: 1, isDeterministic: true, call: ([vector]) => measure?.(vector) ?? null },
     ],
