@@ -121,6 +121,7 @@ const stressSteps: readonly Step[] = [
   script("greedy clients", "stress/greedy-clients"),
   script("soak", "stress/soak", "--minutes=18", "--memory=200"),
   script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
+  script("nemesis on the executable", "stress/nemesis", "--runtime=compiled", "--minutes=2", `--seed=${seed}`),
   script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),
 ];
 

@@ -4,7 +4,7 @@
  *
  *   --minutes M        total time (1)
  *   --seed S           first seed; by default another one each time
- *   --runtime R        node, bun or deno; repeat it for several (all three)
+ *   --runtime R        node, bun, deno or compiled; repeat it for several (all four)
  *   --memory MB        the nodes get only so much; needs Linux with cgroups, and root
  *   --only A,B         these targets: bodies, urls, frames, segments, slots, command-lines, credentials, data-folders,
  *                      database-files, statements; http, sql, peers
@@ -28,7 +28,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: "string", default: "1" },
     seed: { type: "string", default: String(Math.floor(Math.random() * 2 ** 30)) },
-    runtime: { type: "string", multiple: true, default: ["node", "bun", "deno"] },
+    runtime: { type: "string", multiple: true, default: ["node", "bun", "deno", "compiled"] },
     memory: { type: "string" },
     only: { type: "string" },
     replay: { type: "string" },

@@ -67,7 +67,7 @@ async function run(): Promise<string> {
 
 function runtimeOf(name: string, at: number): RuntimeName {
   if (name !== "mixed") return runtimeNamed(name);
-  const mixed = ["node", "bun", "deno"] as const;
+  const mixed = ["node", "compiled", "deno", "bun"] as const;
   return mixed[at % mixed.length] ?? "node";
 }
 
