@@ -118,8 +118,10 @@ export class RowFeed implements RowChanges {
     for (const listener of this.#listeners) listener();
   }
 
+  /** Does nothing if the archive is smaller than the cache, because a stream that is behind would then lose changes. */
   expireCache(): void {
-    this.#recent.expire();
+    const { archiveBytesMax, recentBytesMax } = this.#limits;
+    if (archiveBytesMax >= recentBytesMax) this.#recent.expire();
   }
 
   /** A snapshot from a peer was installed at `index`, without the log before it. */

@@ -303,6 +303,23 @@ describe("a reader of row changes", () => {
   });
 });
 
+test.each([
+  { archiveBytesMax: 0, isReadFromArchive: false },
+  { archiveBytesMax: 2 * mebibyte, isReadFromArchive: false },
+  { archiveBytesMax: 256 * mebibyte, isReadFromArchive: true },
+])(
+  "row changes expire from memory only if the archive has room for them (archive of $archiveBytesMax bytes)",
+  async ({ archiveBytesMax, isReadFromArchive }) => {
+    const cluster = new Cluster();
+    const member = cluster.join("leader", { archiveBytesMax });
+    for (let nth = 0; nth < 100; nth++) cluster.append(blobs(1, 40_000));
+    member.feed.expireCache();
+    member.feed.expireCache();
+    expect(await expectAll(cluster, member, startAt(0))).toEqual([]);
+    expect(member.archiveReads > 0).toBe(isReadFromArchive);
+  },
+);
+
 test("the change feed deletes its on-disk archive when change capture is turned off, and reports the gap", async () => {
   const cluster = new Cluster();
   const member = cluster.join("leader", { recentBytesMax: 100 });
