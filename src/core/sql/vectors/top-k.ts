@@ -272,8 +272,14 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
 
   return {
     functions: [
-      // Without WASM, the filter passes every row on to the exact distance.
-      { name: filterFunction, parameters: 2, isDeterministic: false, call: () => 1, inWasm: inWasm("may_be_near") },
+      {
+        name: filterFunction,
+        parameters: 2,
+        isDeterministic: false,
+        // Without WASM, the filter passes every row that has a vector on to the exact distance.
+        call: ([code]) => (code?.type === StorageClass.null ? null : 1),
+        inWasm: inWasm("may_be_near"),
+      },
       // A function that is not deterministic would keep a transaction from being replayed.
       { name: distanceFunction, parameters: 1, isDeterministic: true, call: ([vector]) => measure?.(vector) ?? null },
     ],

@@ -68,3 +68,14 @@ test("an interrupt stops a search, and the next one works", async () => {
   connection.setInterrupt(null);
   expect(rows(connection, search, query, 1)).toEqual([[7]]);
 });
+
+test("without SIMD instructions, a search still skips the rows that have no vector", async () => {
+  const builtIns: typeof vectorBuiltIns = (heap, revealSchema) => {
+    const { functions, addModules } = vectorBuiltIns(heap, revealSchema);
+    return { functions: functions.map((added) => ({ ...added, inWasm: () => null })), addModules };
+  };
+  const { writer } = database(await startSqlite({ builtIns }), "CREATE TABLE t(v F32_BLOB(2))");
+  expect(createVectorIndex(writer, utf8("CREATE INDEX near ON t(libsql_vector_idx(v))"))).toBeNull();
+  rows(writer, "INSERT INTO t VALUES (vector32('[0, 1]')), (NULL), (vector32('[1, 0]'))");
+  expect(rows(writer, search, "[1, 0]", 3)).toEqual([[3], [1]]);
+});
