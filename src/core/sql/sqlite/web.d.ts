@@ -14,6 +14,7 @@ declare namespace WebAssembly {
     static imports(module: Module): ModuleImportDescriptor[];
     private readonly opaque: never;
   }
+  class CompileError extends Error {}
   class RuntimeError extends Error {}
   class Instance {
     constructor(module: Module, imports: object);
