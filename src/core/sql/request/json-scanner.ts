@@ -14,6 +14,8 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
 );
 /** After this many plain bytes in a row, a string is scanned four bytes at a time. */
 const shortRunBytes = 64;
+/** In a shorter text, creating a `DataView` takes longer than reading words saves. */
+const wordsTextBytesMin = 256;
 /** Enough for a word of 64 letters that are all escaped. */
 const escapedWordBytesMax = 64 * 6;
 
@@ -166,7 +168,8 @@ export class JsonScanner {
     const { bytes } = this;
     if (!this.#take(quote)) throw new NotJson();
     let isEscaped = false;
-    let wordsFrom = this.at + shortRunBytes;
+    const runBytes = bytes.length < wordsTextBytesMin ? bytes.length : shortRunBytes;
+    let wordsFrom = this.at + runBytes;
     for (let { at } = this; ; ) {
       const byte = bytes[at] ?? 0;
       if (isPlain[byte] === 1) at = at < wordsFrom ? at + 1 : this.#skipPlainWords(at + 1);
@@ -178,7 +181,7 @@ export class JsonScanner {
         if (length === 0) throw new NotJson(byte < 0x80 ? -1 : at);
         isEscaped ||= byte === backslash;
         at += length;
-        wordsFrom = at + shortRunBytes;
+        wordsFrom = at + runBytes;
       }
     }
   }
