@@ -10,14 +10,14 @@ RUN npm ci
 COPY --from=system /lib/ld-musl-* /lib/
 COPY --from=system /usr/lib/ /alpine/
 ARG TARGETARCH
-# With `--build-arg JIT=true`, the executable has JIT compilers, which users' extensions need to run at full speed.
-ARG JIT
-RUN npm run compile -- --target "linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)-musl" \
-  --under "env LD_LIBRARY_PATH=/alpine" ${JIT:+--jit} --out dist/quolite
+# With `-extensions-path`, the node continues as the second executable, whose JIT compilers users' extensions need.
+RUN target=linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)-musl && \
+  npm run compile -- --target "$target" --under "env LD_LIBRARY_PATH=/alpine" --out dist/quolite && \
+  npm run compile -- --target "$target" --jit --out dist/quolite-jit
 
 FROM system
 RUN adduser -D -u 1000 rqlite
-COPY --from=build /quolite/dist/quolite /quolite/deploy/docker-entrypoint.sh /bin/
+COPY --from=build /quolite/dist/quolite /quolite/dist/quolite-jit /quolite/deploy/docker-entrypoint.sh /bin/
 COPY --from=build /quolite/LICENSE /quolite/dist/npm/third-party-licenses.txt /usr/share/licenses/quolite/
 # Any user may write to a new volume, as to /tmp.
 RUN for name in rqlited rqlite rqbench; do ln -s quolite "/bin/$name"; done && \

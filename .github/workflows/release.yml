@@ -76,10 +76,11 @@ jobs:
           password: ${{ github.token }}
       - run: docker buildx build --load --tag quolite .
       - run: deploy/try-image.sh
+      # The push below reuses this build, whose machine code an emulated Bun has compiled.
+      - run: docker buildx build --load --platform linux/arm64 --tag quolite:arm64 . && docker run --rm --platform linux/arm64 quolite:arm64 quolite version
       - run: |
           image="ghcr.io/${GITHUB_REPOSITORY,,}"
           docker buildx build --push --platform linux/amd64,linux/arm64 --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" .
-          docker buildx build --push --platform linux/amd64,linux/arm64 --build-arg JIT=true --tag "$image:${GITHUB_REF_NAME#v}-jit" --tag "$image:latest-jit" .
 
       # The release exists already if this job is repeated because npm failed.
       - run: >-

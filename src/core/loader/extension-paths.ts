@@ -5,8 +5,8 @@ import { readExtensionFiles } from "./extension-files.ts";
 
 /** The warning for a node whose runtime `interpretsExtensions`. */
 export const slowExtensionsWarning =
-  "warning: this executable interprets the code in -extensions-path, which is many times slower than compiled code; " +
-  'use the executable or the image whose name ends in "-jit", or build it with `npm run compile -- --jit`';
+  "warning: this executable interprets the code in -extensions-path, which is many times slower, and doesn't let it replace built-in methods; " +
+  'use the executable from the release archive whose name ends in "-jit", or build that with `npm run compile -- --jit`';
 
 /** Reads and test-loads the files in `-extensions-path`. Fails if `stopping` aborts. */
 export async function readExtensions(

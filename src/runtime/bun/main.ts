@@ -1,5 +1,7 @@
+import { continueWithJit } from "./jit-executable.ts";
 import { restartWithLeanJsc } from "./small-memory.ts";
 
+continueWithJit();
 restartWithLeanJsc();
 // Imported late, so that the first thread starts and SQLite compiles while the rest is loading.
 const { ports } = await import("./ports.ts");

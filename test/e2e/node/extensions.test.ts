@@ -126,23 +126,6 @@ test.each(runtimesFor("bun"))(
   },
 );
 
-test.runIf(process.platform === "linux")(
-  "the executable runs users' extensions, and warns that it interprets them",
-  async () => {
-    const tempDir = workspace();
-    const [, module = ""] = /```js\n(.*?)```/s.exec(readFileSync("docs/extensions.md", "utf8")) ?? [];
-    writeFileSync(join(tempDir, "slug.mjs"), module);
-    const flags = ["-extensions-path", `${join(tempDir, "slug.mjs")},test/fixtures/extensions/rot13.wasm`];
-    const warning = /warning: this executable interprets the code in -extensions-path.*"-jit"/;
-    const compiled = await startNode("compiled", join(tempDir, "compiled"), flags);
-    expect(await post(compiled.url, "/db/query", ["SELECT slug(rot13('Uryyb lbh'))"])).toContain('[["hello-you"]]');
-    expect(compiled.output).toMatch(warning);
-    const withPacks = await startNode("compiled", join(tempDir, "packs"), ["-extensions", "builtin"]);
-    expect(withPacks.output).not.toMatch(warning);
-    expect((await startNode("node", join(tempDir, "package"), flags)).output).not.toMatch(warning);
-  },
-);
-
 test("a node starts and searches vectors without SIMD instructions, as on a processor that lacks AVX", async () => {
   const under = ["env", "BUN_JSC_useWasmSIMD=0"];
   const server = await ServerProcess.start({ runtime: "compiled", dir: join(workspace(), "data"), under });

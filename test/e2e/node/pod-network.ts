@@ -39,7 +39,8 @@ function makeImage(): string {
     if (word === "COPY") {
       const paths = rest.split(" ");
       const dir = join(image, paths.pop() ?? "");
-      for (const path of paths) {
+      // No pod loads extensions, so none needs the JIT kind.
+      for (const path of paths.filter((path) => !path.endsWith("-jit"))) {
         const source = path.replace("/quolite/dist/npm", packageDir).replace("/quolite/", `${root}/`);
         cpSync(source, join(dir, path.replace(/.*\//, "")));
       }
