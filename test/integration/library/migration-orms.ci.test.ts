@@ -158,7 +158,7 @@ test.each([0, 1])("the rows and the steps without a match are named at version %
 test("a repair of 0 runs a directory of only new steps", async () => {
   const db = await migratedBy([drizzle0, "a b"]);
   const steps = stepsOf("c d", withJournal);
-  await expect(db.migrate(steps)).rejects.toThrow("if these steps are all new, pass -repair 0");
+  await expect(db.migrate(steps)).rejects.toThrow("or 0 if these steps are all new");
   await db.migrate(steps, { repair: 0 });
   expect(await db.query("SELECT * FROM ran")).toEqual([{ letter: "c" }, { letter: "d" }]);
 });

@@ -76,7 +76,7 @@ export async function compareWithOrm(
   const doubt =
     `${table} records ${unknown.map((row) => nameOf(row) ?? row.created_at).join(", ")}, which no step matches, but not ` +
     `${unmatched.map(labelOf).join(", ")}: pass -repair with the number of steps that it has had, ` +
-    "as after a squash; if these steps are all new, pass -repair 0";
+    "or 0 if these steps are all new";
   while (states.at(-1) === "absent") states.pop();
   return { states, certainCount, doubt: replacingMin > 0 ? doubt : null, accepts };
 }

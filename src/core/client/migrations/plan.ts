@@ -141,7 +141,7 @@ function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly Know
   const ahead = `the database has version ${version}, but the steps end at ${steps.length}`;
   if (options.allowAhead) return { type: "ahead", applied, warnings: [...warnings, ahead] };
   warnings.push(
-    `${gone} was applied, but is gone: after a rollback pass -allow-ahead, or after a squash ${repairCure}`,
+    `${gone} was applied, but is gone: after a rollback pass -allow-ahead (allowAhead), or after a squash ${repairCure}`,
   );
   return conflict(ahead);
 }
@@ -243,6 +243,6 @@ function planRest(
   if (first === undefined || later === undefined || outOfOrder) return { type: "run", applied, pending, warnings };
   const message =
     `${labelOf(first)} is new, but comes before ${labelOf(later)}, which was applied: ` +
-    "move it to the end, or pass -out-of-order to apply it now";
+    "move it to the end, or pass -out-of-order (outOfOrder) to apply it now";
   return { type: "conflict", message, applied, warnings };
 }
