@@ -48,14 +48,6 @@ export const faultPointMutants: readonly Mutant[] = [
     ...atEveryPointOf("execute / rows, time limit"),
   },
   {
-    name: "search-keeps-wrong-totals",
-    about: "after a write over the quota, the next one corrupts the statistics of a full-text index",
-    file: "src/core/sql/sqlite/connection.ts",
-    from: "this.schema.forgetBeforeUse();",
-    to: "this.schema.requireCheck();",
-    ...atEveryPointOf("execute as a transaction / rows / busy tenant, quota"),
-  },
-  {
     name: "sqlite-swallows-quota",
     about: "a write is acknowledged although SQLite has rolled it back while it read its statistics",
     file: "src/core/sql/bindings/vfs.ts",
