@@ -88,6 +88,9 @@ export function maskFor(sql: string, ours: Answer, features: readonly Feature[])
 export const goesOnAfterErrors = (sqls: readonly string[]): boolean =>
   sqls.every((sql) => /^(?:SELECT|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK|REINDEX)/.test(sql));
 
+/** A load skips the DROP of a missing `sqlite_stat1`, because dumps contain it. So histories send such a script to other routes. */
+export const dropsStatistics = (sqls: readonly string[]): boolean => sqls.includes("DROP TABLE sqlite_stat1");
+
 /** Whether a transaction may have changed nothing but AUTOINCREMENT counters. Without the write lock, histories roll it back. */
 export const onlySkipsRows = (answers: readonly Expected[]): boolean =>
   answers.some(({ sql, changes }) => changes === 0 && /^INSERT (?:OR \w+ )?INTO t\d/.test(sql)) &&

@@ -2,7 +2,7 @@
 import type { Rng } from "../../support/rng.ts";
 import { type Answer, type Expected, failedWith, hasFailed, sqlsOf } from "./answer.ts";
 import { textOf } from "./cluster.ts";
-import { goesOnAfterErrors, onlySkipsRows } from "./differences.ts";
+import { dropsStatistics, goesOnAfterErrors, onlySkipsRows } from "./differences.ts";
 import { endless } from "./events.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
 import { type Feature, mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
@@ -107,7 +107,11 @@ async function script(world: World, { database, sqls }: Step, rng: Rng): Promise
   if (sqls.every(isRead)) return;
   const all = [...(rng.chance(0.4) ? ["BEGIN", ...sqls, "COMMIT"] : sqls), "SELECT count(*) AS n FROM log"];
   const text = all.join("; ") + rng.pick(endings);
-  const route = rng.pick(["/db/execute", "/db/request", ...(world.has("loads") ? ["/db/load"] : [])]);
+  const route = rng.pick([
+    "/db/execute",
+    "/db/request",
+    ...(world.has("loads") && !dropsStatistics(sqls) ? ["/db/load"] : []),
+  ]);
   const [outcome = {}] = await post(
     world,
     rng,
