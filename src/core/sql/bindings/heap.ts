@@ -52,23 +52,32 @@ export class Heap {
   #buffer: ArrayBufferLike;
   #bytes: Uint8Array;
   #words: Int32Array;
+  #doubles: Float64Array;
   /** The connection that made the innermost call into SQLite that may run statements. Null outside of such calls. */
   running: Caller | null = null;
   #thrown: { readonly error: unknown } | null = null;
   #broken = false;
 
   constructor(exports: WasmExports, memory: WebAssembly.Memory) {
-    this.exports = exports;
+    // Compiled ahead of time, a call through an ordinary object costs a quarter less than one through the instance's own.
+    this.exports = { ...exports };
     this.memory = memory;
     this.#buffer = memory.buffer;
     this.#bytes = new Uint8Array(memory.buffer);
     this.#words = new Int32Array(memory.buffer);
+    this.#doubles = new Float64Array(memory.buffer);
   }
 
   /** All of WASM memory. A detached view has length 0; testing that is cheaper than getting the memory's buffer. */
   get bytes(): Uint8Array {
     if (this.#bytes.length === 0) this.#refresh();
     return this.#bytes;
+  }
+
+  /** All of WASM memory as doubles, which is valid as long as `bytes`. */
+  get doubles(): Float64Array {
+    if (this.#doubles.length === 0) this.#refresh();
+    return this.#doubles;
   }
 
   /** Returns a view of memory that is valid until the next call into WASM. */
@@ -232,6 +241,7 @@ export class Heap {
     this.#buffer = this.memory.buffer;
     this.#bytes = new Uint8Array(this.memory.buffer);
     this.#words = new Int32Array(this.memory.buffer);
+    this.#doubles = new Float64Array(this.memory.buffer);
   }
 }
 

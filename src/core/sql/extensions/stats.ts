@@ -8,7 +8,9 @@ function add(state: Float64Array, value: number): void {
   const count = countOf(state) + 1;
   const before = state[1] ?? 0;
   const mean = before + (value - before) / count;
-  state.set([count, mean, (state[2] ?? 0) + (value - before) * (value - mean)]);
+  state[0] = count;
+  state[1] = mean;
+  state[2] = (state[2] ?? 0) + (value - before) * (value - mean);
 }
 
 function remove(state: Float64Array, value: number): void {
@@ -19,7 +21,9 @@ function remove(state: Float64Array, value: number): void {
   }
   const before = state[1] ?? 0;
   const mean = before - (value - before) / count;
-  state.set([count, mean, Math.max(0, (state[2] ?? 0) - (value - before) * (value - mean))]);
+  state[0] = count;
+  state[1] = mean;
+  state[2] = Math.max(0, (state[2] ?? 0) - (value - before) * (value - mean));
 }
 
 /** Returns the variance of a sample (`fewer` = 1) or of a whole population (`fewer` = 0). */

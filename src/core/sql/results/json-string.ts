@@ -24,15 +24,15 @@ const hexDigits = new TextEncoder().encode("0123456789abcdef");
 const replacement = new TextEncoder().encode("\\ufffd");
 
 /**
- * Writes UTF-8 as a JSON string with quotes. Invalid bytes become `\ufffd`. Returns false if the output would be too
- * big; it is then incomplete.
+ * Writes the UTF-8 from `start` to `end` as a JSON string with quotes. Invalid bytes become `\ufffd`. Returns false if the output
+ * would be too big; it is then incomplete.
  */
-export function writeJsonString(output: ByteOutput, text: Uint8Array): boolean {
+export function writeJsonString(output: ByteOutput, text: Uint8Array, start = 0, end = text.length): boolean {
   output.byte(0x22);
-  for (let from = 0; from < text.length; ) {
-    const to = Math.min(text.length, from + pieceBytes);
+  for (let from = start; from < end; ) {
+    const to = Math.min(end, from + pieceBytes);
     if (!output.tryReserve((to - from + 4) * growthMax)) return false;
-    from = writePiece(output, text, from, to);
+    from = writePiece(output, text, from, to, end);
   }
   output.byte(0x22);
   return true;
@@ -46,10 +46,10 @@ export function jsonString(text: Uint8Array): Uint8Array {
 }
 
 /**
- * Escapes the text from `from` to at least `to`, stopping at a character boundary, and returns that position. The
- * caller has reserved the space.
+ * Escapes the text from `from` to at least `to`, stopping at a character boundary or at its `end`, and returns that position.
+ * The caller has reserved the space.
  */
-function writePiece(output: ByteOutput, text: Uint8Array, from: number, to: number): number {
+function writePiece(output: ByteOutput, text: Uint8Array, from: number, to: number, end: number): number {
   const { bytes } = output;
   let at = output.length;
   let position = from;
@@ -66,7 +66,7 @@ function writePiece(output: ByteOutput, text: Uint8Array, from: number, to: numb
       at += run - position;
       position = run;
     } else if (how === beyondAscii) {
-      const length = sequenceLength(text, position, text.length);
+      const length = sequenceLength(text, position, end);
       if (length === 0) {
         bytes.set(replacement, at);
         at += replacement.length;
@@ -75,7 +75,7 @@ function writePiece(output: ByteOutput, text: Uint8Array, from: number, to: numb
         at = putHexEscape(bytes, at, 0x2000 | ((text[position + 2] ?? 0) & 0x3f));
         position += 3;
       } else {
-        for (const end = position + length; position < end; position++) bytes[at++] = text[position] ?? 0;
+        for (const next = position + length; position < next; position++) bytes[at++] = text[position] ?? 0;
       }
     } else if (how === hexEscape) {
       at = putHexEscape(bytes, at, byte);

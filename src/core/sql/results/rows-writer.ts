@@ -2,7 +2,7 @@ import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { blobType, ColumnShape, type ColumnType, cachedByColumns, Encoding, textOrBlob } from "./column-shape.ts";
 import { type Failure, plainFailure } from "./failure.ts";
 import { JsonOutput } from "./json-output.ts";
-import { jsonString } from "./json-string.ts";
+import { jsonString, writeJsonString } from "./json-string.ts";
 import { plainOptions } from "./options.ts";
 import type { ResponseWriter } from "./response-writer.ts";
 import type { ResultSink } from "./result-sink.ts";
@@ -215,23 +215,28 @@ export class RowsWriter implements ResultSink {
         else return infinite(value);
         return null;
       }
-      case StorageClass.text: {
-        const bytes = statement.columnBytes(column);
-        if (encoding === Encoding.untyped) this.#blobs.note(column, "text");
-        this.#blobs.beforeValue(bytes);
-        if (this.#isTooLong(bytes)) return this.#start("text", bytes);
-        if (encoding === Encoding.time && !exact && this.#time(formatTimeText(decoder.decode(bytes)))) return null;
-        return output.string(bytes) ? null : this.#sizeError;
-      }
+      case StorageClass.text:
+        return this.#text(statement, column, encoding);
       case StorageClass.blob: {
         const bytes = statement.columnBytes(column);
-        if (this.#isTooLong(bytes)) return this.#start("blob", bytes);
+        if (this.#isTooLong(bytes.length)) return this.#start("blob", bytes);
         return this.#blob(bytes, column, encoding) ? null : this.#sizeError;
       }
       default:
         output.ascii("null");
         return null;
     }
+  }
+
+  #text(statement: SqlStatement, column: number, encoding: number): Failure | null {
+    const { memory, start, length } = statement.columnSpan(column);
+    const end = start + length;
+    if (encoding === Encoding.untyped) this.#blobs.note(column, "text");
+    this.#blobs.beforeValue(length);
+    if (this.#isTooLong(length)) return this.#start("text", memory.subarray(start, end));
+    const isTime = encoding === Encoding.time && !this.#options.exact;
+    if (isTime && this.#time(formatTimeText(decoder.decode(memory.subarray(start, end))))) return null;
+    return writeJsonString(this.#output, memory, start, end) ? null : this.#sizeError;
   }
 
   /** Returns false if the BLOB is too big. */
@@ -242,7 +247,7 @@ export class RowsWriter implements ResultSink {
       if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
       this.#blobs.note(column, "binary");
     }
-    this.#blobs.beforeValue(bytes);
+    this.#blobs.beforeValue(bytes.length);
     return encoding === Encoding.textLike ? output.string(bytes) : this.#binary(bytes);
   }
 
@@ -250,8 +255,8 @@ export class RowsWriter implements ResultSink {
     return this.#options.blobArray ? this.#output.byteArray(bytes) : this.#output.base64(bytes);
   }
 
-  #isTooLong(bytes: Uint8Array): boolean {
-    return this.#options.valueBytesMax > 0 && bytes.length > this.#options.valueBytesMax;
+  #isTooLong(length: number): boolean {
+    return this.#options.valueBytesMax > 0 && length > this.#options.valueBytesMax;
   }
 
   /** Writes a value that exceeds `valueBytesMax` as its beginning and its full length. */

@@ -58,7 +58,7 @@ export class UntypedBlobs {
   }
 
   /** Call it before writing a string or BLOB. Re-encoding a BLOB copies all output after it, so settle before a large value. */
-  beforeValue({ length }: Uint8Array): void {
+  beforeValue(length: number): void {
     const from = this.undecidedFrom;
     if (from !== null && this.#output.length + length - from > heldBytesMax) this.settle();
   }
@@ -67,7 +67,7 @@ export class UntypedBlobs {
   writeUtf8(column: number, bytes: Uint8Array): boolean {
     const output = this.#output;
     if (bytes.length > heldBytesMax) this.settle();
-    else this.beforeValue(bytes);
+    else this.beforeValue(bytes.length);
     if (this.#isSettled && this.#isBinary(column)) return this.#writeBinary(bytes);
     const from = output.length;
     if (!output.string(bytes)) return false;

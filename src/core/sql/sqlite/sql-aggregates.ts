@@ -22,26 +22,39 @@ const stateLength = 3;
  */
 export function numberCalls(heap: Heap, find: (context: number) => SqlAggregate): GroupCalls {
   const { exports } = heap;
-  /** Returns null if the group has had no numbers (with `bytes` 0), or if memory is exhausted. */
-  const stateOf = (context: number, bytes: number): Float64Array | null => {
-    const pointer = exports.sqlite3_aggregate_context(context, bytes);
-    return pointer === 0 ? null : new Float64Array(heap.bytes.buffer, pointer, stateLength);
+  /** A copy of the current group's state, because a view of it would cost more than the rest of a step. */
+  const state = new Float64Array(stateLength);
+  /** Fills `state`, and returns its index in `Heap.doubles`. That is 0 if the group has had no numbers (with `bytes` 0), or if memory is exhausted. */
+  const load = (context: number, bytes: number): number => {
+    const start = exports.sqlite3_aggregate_context(context, bytes) >>> 3;
+    const { doubles } = heap;
+    for (let at = 0; at < stateLength; at++) state[at] = doubles[start + at] ?? 0;
+    return start;
   };
-  const change = (apply: "add" | "remove"): number =>
+  const store = (start: number): void => {
+    const { doubles } = heap;
+    for (let at = 0; at < stateLength; at++) doubles[start + at] = state[at] ?? 0;
+  };
+  const change = (apply: (aggregate: SqlAggregate, number: number) => void): number =>
     heap.install("v(pip)", (context: number, _: number, values: number): void => {
-      const type = exports.sqlite3_value_numeric_type(heap.word(values));
+      const argument = heap.word(values);
+      const type = exports.sqlite3_value_numeric_type(argument);
       if (type !== StorageClass.integer && type !== StorageClass.real) return;
-      const number = exports.sqlite3_value_double(heap.word(values));
-      const state = stateOf(context, stateLength * Float64Array.BYTES_PER_ELEMENT);
-      if (state === null) exports.sqlite3_result_error_code(context, ResultCode.noMemory);
-      else find(context)[apply](state, number);
+      const start = load(context, stateLength * Float64Array.BYTES_PER_ELEMENT);
+      if (start === 0) {
+        exports.sqlite3_result_error_code(context, ResultCode.noMemory);
+        return;
+      }
+      apply(find(context), exports.sqlite3_value_double(argument));
+      store(start);
     });
+  const step = change((aggregate, number) => aggregate.add(state, number));
+  const inverse = change((aggregate, number) => aggregate.remove(state, number));
   const value = heap.install("v(p)", (context: number): void => {
-    const state = stateOf(context, 0);
-    const result = state === null ? null : find(context).result(state);
+    const result = load(context, 0) === 0 ? null : find(context).result(state);
     if (result !== null) exports.sqlite3_result_double(context, result);
   });
-  return { step: change("add"), inverse: change("remove"), value, final: value };
+  return { step, inverse, value, final: value };
 }
 
 /** Calls a group with the arguments that SQLite has passed. */
