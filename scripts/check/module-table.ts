@@ -309,8 +309,10 @@ export const table: Readonly<Record<string, Module>> = {
       "service",
     ],
   },
+  "cluster/copy": { modules: ["base"], types: ["ports", "cluster/replication"] },
   "cluster/host": {
     modules: [
+      "cluster/copy",
       "requests/deduplication",
       "sql/statistics",
       "base",

@@ -9,9 +9,9 @@ import type { ClusterNode, NodeEvent } from "../../consensus/node/mod.ts";
 import type { EntryId } from "../../consensus/raft/mod.ts";
 import { delay, isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { ToBackground } from "../../storage/work/mod.ts";
+import { saveDatabase } from "../copy/mod.ts";
 import type { FetchedSnapshot, SnapshotServer } from "../replication/mod.ts";
 import type { OpenStore } from "./open-store.ts";
-import { saveDatabase } from "./survivor-copy.ts";
 
 interface ReplacedNode {
   readonly isOpen: boolean;
