@@ -325,7 +325,16 @@ export const table: Readonly<Record<string, Module>> = {
       "requests/local",
       "cluster/replication",
     ],
-    types: ["storage/log", "config", "metrics", "sql/extensions", "storage/pages", "storage/files", "peers/transport"],
+    types: [
+      "storage/log",
+      "config",
+      "metrics",
+      "sql/extensions",
+      "storage/pages",
+      "storage/files",
+      "peers/transport",
+      "requests/audit",
+    ],
   },
   "cluster/discovery": {
     modules: ["base", "base/schema", "ports", "config", "auth"],

@@ -1,4 +1,4 @@
-import { loggedUserOf, type NodeCredentials, Revocations } from "../auth/mod.ts";
+import { type NodeCredentials, Revocations } from "../auth/mod.ts";
 import type { Hasher } from "../base/mod.ts";
 import type { JoinAddresses } from "../cluster/discovery/mod.ts";
 import { type Identity, type NodeHost, type NodeSizes, raftSettings } from "../cluster/host/mod.ts";
@@ -18,7 +18,6 @@ import { snapshotCalls } from "../cluster/replication/mod.ts";
 import { SharedSettings } from "../cluster/settings/mod.ts";
 import { type Config, isLoopback } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
-import { StatementLog } from "../requests/audit/mod.ts";
 import { AutomaticKeys, IdempotentWrites } from "../requests/deduplication/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { ActivityMonitor, type ClusterOperations, LocalOperations } from "../requests/local/mod.ts";
@@ -101,6 +100,7 @@ export class NodeServices {
   /** A webhook's position is removed after this long without anything being sent. */
   readonly webhookIdleMsMax: number;
   readonly clusterWatch: ClusterWatch;
+  readonly activity: ActivityMonitor;
   readonly workload: ClusterWorkload;
   readonly probes: NodeProbes;
   readonly formation: Formation;
@@ -215,12 +215,11 @@ export class NodeServices {
       ports,
       log,
     });
-    const statementLog = new StatementLog({ host, userOf: loggedUserOf(credentials), timers, log });
-    host.statementLog = statementLog;
+    const { statementLog } = host;
     if (credentials.keyed !== undefined)
       credentials.keyed.uses.onRefused = (...use) => statementLog.refusedToken(...use);
     closing.addEventListener("abort", () => statementLog.close());
-    host.requestsChecked = () => activity.check();
+    this.activity = activity;
     transactions.timedOut = (tracked) => void activity.log("a transaction took too long and was rolled back", tracked);
     this.workload = new ClusterWorkload(host, activity, ports);
     this.peers = new PeerService({

@@ -14,7 +14,7 @@ interface LoggedTask {
 }
 
 interface StatementLogParts {
-  readonly host: { readonly cluster: { readonly configuration: Members } };
+  members(): Members;
   readonly userOf: FindUser;
   readonly timers: Pick<Timers, "after">;
   readonly log: Logger;
@@ -82,7 +82,7 @@ export class StatementLog {
 
   #audit(sender: Sender | undefined, kind: AuditLine["kind"], text: string, lineOf: (from: string) => string): void {
     if (sender === undefined || sender.isEmbedded === true || sender.isHousekeeping === true) return;
-    const client = sender.forwardedFor ?? clientName(this.#parts.host.cluster.configuration, sender.remoteAddress);
+    const client = sender.forwardedFor ?? clientName(this.#parts.members(), sender.remoteAddress);
     this.#withUser(sender, (user) => {
       const who = logFields(user === null ? { client } : { user });
       this.#limits.add({ kind, who, text, line: lineOf(logFields({ user, client })) });
