@@ -1,4 +1,4 @@
-import { isBytes, present, takeOut } from "../../base/mod.ts";
+import { isBytes, takeOut } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import { parseDatabaseCommand } from "../../sql/request/mod.ts";
@@ -66,8 +66,6 @@ const dropWaitShare = 2 / 3;
  * reader thread, under its database's lock, and its pages are committed in pieces between the others' writes.
  */
 export class LongWrites {
-  /** Set once the node is fully constructed. */
-  pieces: PieceWriter | null = null;
   readonly sizes: LongWriteSizes;
   readonly #host: LongWritesHost;
   /** The writes that wait for a thread, oldest first. */
@@ -80,8 +78,16 @@ export class LongWrites {
   #isWakeScheduled = false;
   readonly #tasks: () => readonly Task[];
   readonly #timers: Timers;
+  readonly #pieceWriter: () => PieceWriter;
 
-  constructor(host: LongWritesHost, sizes: LongWriteSizes, tasks: () => readonly Task[], timers: Timers) {
+  constructor(
+    host: LongWritesHost,
+    sizes: LongWriteSizes,
+    tasks: () => readonly Task[],
+    timers: Timers,
+    pieceWriter: () => PieceWriter,
+  ) {
+    this.#pieceWriter = pieceWriter;
     this.#tasks = tasks;
     this.#timers = timers;
     this.#host = host;
@@ -211,7 +217,7 @@ export class LongWrites {
     const pieces = new CommitPieces(whole, changes, this.sizes.pieceBytes);
     const isWorthIt = pieces.count > piecesAtOnceMax && host.writerShares.hasNeighbours(changes.name, neighbourMs);
     if (!isWorthIt || diskFactor * pieces.bytes > host.growthBytesMax) return commit(whole);
-    const writer = present(this.pieces, "the node has all its parts");
+    const writer = this.#pieceWriter();
     this.#committing.add(changes.name);
     const committed = writer.withKey(async (key) => {
       for (let place = 0; place < pieces.count; place++)

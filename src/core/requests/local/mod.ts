@@ -15,7 +15,7 @@ export {
 export { EventTask } from "./event-task.ts";
 export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations } from "./local-operations.ts";
-export { type LongWriteSizes, LongWrites } from "./long-writes.ts";
+export { type LongWriteSizes, LongWrites, type PieceWriter } from "./long-writes.ts";
 export { notKept } from "./open-transaction.ts";
 export { PendingCommits } from "./pending-commits.ts";
 export {

@@ -67,6 +67,9 @@ export class HostDouble implements RequestContext {
     { yieldAfterMs: 100, pieceBytes: 4096 },
     () => [...this.tasks.values()],
     this.time,
+    () => {
+      throw new Error("this host has no room for a commit in pieces");
+    },
   );
   readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
