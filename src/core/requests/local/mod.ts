@@ -16,7 +16,6 @@ export { EventTask } from "./event-task.ts";
 export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations } from "./local-operations.ts";
 export { type LongWriteSizes, LongWrites, type PieceWriter } from "./long-writes.ts";
-export { notKept } from "./open-transaction.ts";
 export { PendingCommits } from "./pending-commits.ts";
 export {
   canceled,
@@ -52,6 +51,7 @@ export { RequestTable } from "./request-table.ts";
 export { StatementTask } from "./statement-task.ts";
 export { Task } from "./task.ts";
 export type { ClusterOutcome } from "./task-outcomes.ts";
+export { notKept } from "./transaction-errors.ts";
 export { Transactions } from "./transactions.ts";
 export { type UploadOutcome, UploadTask } from "./upload-task.ts";
 export { WriteLock } from "./write-lock.ts";
