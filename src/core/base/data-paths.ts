@@ -1,4 +1,9 @@
-/** The lasting parts of a data directory. They are here because the main thread needs their names without loading `storage/files`. */
+/**
+ * Every file that a node keeps in its data directory, and its kind. Code that gives up data names kinds instead of files (`clearFiles`), so
+ * a new file needs only a row in `layout`. The simulator fails if a node creates a file without one.
+ *
+ * The names are here because the main thread needs them without loading `storage/files`.
+ */
 
 /** The database at the last checkpoint. */
 export const databaseFile = "db.sqlite";
@@ -15,16 +20,6 @@ export const replacedName = "replaced";
 export const receiptsFile = "receipts";
 /** Records how much of the log is known to be committed. */
 export const commitMarkFile = "committed";
-/** The files that hold data, beside those in `logDir` and `changesDir`. */
-export const dataFiles = [
-  databaseFile,
-  "db.sums",
-  checkpointFile,
-  snapshotFile,
-  truncationFile,
-  receiptsFile,
-  commitMarkFile,
-];
 export const logDir = (dir: string): string => `${dir}/log`;
 
 /** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
@@ -35,3 +30,83 @@ export const damagedDir = (dir: string): string => `${dir}/damaged`;
 
 /** Exists while `damagedDir` holds what the node itself has moved there. Otherwise that directory may be an operator's. */
 export const setAsideMark = (dir: string): string => `${dir}/raft/set-aside`;
+
+export type FileKind =
+  /** The entries since the checkpoint, and the row changes of earlier ones. */
+  | "log"
+  /** Empty segments for the log. */
+  | "spare"
+  /** The database at the checkpoint, and the records that tie it to the log. */
+  | "checkpoint"
+  /** A whole database that was loaded or downloaded, and has not become `db.sqlite` yet. */
+  | "image"
+  /** Raft's term and vote. */
+  | "vote"
+  /** The order to adopt an image of another history. */
+  | "replacement"
+  /** Who the node is, and what it knows about its cluster. */
+  | "identity"
+  /** Tells the next start to give up the data, or that it was given up. */
+  | "mark"
+  /** Data that the node has given up, kept for the operator. */
+  | "saved"
+  /** Bookkeeping and scratch files, which the node can do without. */
+  | "local"
+  | "lock";
+
+/** The directories in the order in which they are cleared. The identity is last, so that an interrupted command still finds it. */
+export const directories = ["log", "changes", "", "raft", "lock"] as const;
+export type Directory = (typeof directories)[number];
+
+type Row = readonly [name: string | RegExp, kind: FileKind];
+
+/** The first row that matches a name applies. */
+const layout: Record<Directory, readonly Row[]> = {
+  log: [
+    [/^spare-/, "spare"],
+    [/./, "log"],
+  ],
+  changes: [[/./, "log"]],
+  "": [
+    [databaseFile, "checkpoint"],
+    ["db.sums", "checkpoint"],
+    [checkpointFile, "checkpoint"],
+    [snapshotFile, "checkpoint"],
+    [truncationFile, "checkpoint"],
+    [receiptsFile, "checkpoint"],
+    [commitMarkFile, "checkpoint"],
+    [/^image-\d+\.(?:sqlite|sums)$/, "image"],
+    [hardStateFile, "vote"],
+    [replacementFile, "replacement"],
+    [/^(?:replaced|before-recovery-[\da-f]+)\.sqlite$/, "saved"],
+    [/^(?:replaced|before-recovery)\.new$/, "local"],
+    ["erased", "local"],
+    ["maintenance", "local"],
+    [/^reserve(?:-spent|\.tmp)?$/, "local"],
+    [/^(?:fetch|pending|pending-quick|temporary-[\da-f]+)\.tmp$/, "local"],
+    [/^(?:upload|vacuum|transaction)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
+  ],
+  raft: [
+    [/^(?:superseded|damaged|set-aside)$/, "mark"],
+    [/^(?:node|replica|recovery|abilities|peers)\.json$/, "identity"],
+    ["peers.info", "identity"],
+    ["secured", "identity"],
+    [/^[a-z-]+\.conflict$/, "identity"],
+  ],
+  lock: [["held", "lock"]],
+};
+
+/** Returns null for a file that no node creates. A file is replaced by way of a draft, which has its name with `.new`. */
+export function kindOf(directory: Directory, name: string): FileKind | null {
+  const row = layout[directory].find(([one]) => (typeof one === "string" ? one === name : one.test(name)));
+  if (row !== undefined) return row[1];
+  return name.endsWith(".new") && kindOf(directory, name.slice(0, -".new".length)) !== null ? "local" : null;
+}
+
+/** Returns the directories that can have files of these kinds. */
+export const directoriesWith = (kinds: readonly FileKind[]): readonly Directory[] =>
+  directories.filter((directory) => layout[directory].some(([, kind]) => kinds.includes(kind)));
+
+/** Returns the fixed names that files of a kind have in the data directory itself. */
+export const namesOf = (wanted: FileKind): readonly string[] =>
+  layout[""].flatMap(([name, kind]) => (kind === wanted && typeof name === "string" ? [name] : []));

@@ -2,6 +2,7 @@
 
 export { AsyncFile, AsyncFiles, blockingFiles, type FileCall } from "./async-files.ts";
 export { BufferedFile, type TemporaryFile } from "./buffered-file.ts";
+export { clearFiles } from "./clear-files.ts";
 export {
   type Clock,
   delay,

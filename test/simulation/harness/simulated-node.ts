@@ -2,12 +2,13 @@ import { outboundAddress } from "../../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../../src/core/cluster/host/mod.ts";
 import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
+import { isKnownPath } from "../../support/known-path.ts";
 import type { Rng } from "../../support/rng.ts";
 import type { HttpReply, HttpRequest } from "./simulated-http.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { type ProcessOptions, SimulatedProcess } from "./simulated-process.ts";
 import type { SimulatedStore } from "./simulated-store.ts";
-import type { Simulation } from "./simulation.ts";
+import { type Simulation, Violation } from "./simulation.ts";
 import { ThreadPauses } from "./thread-pauses.ts";
 
 /** A machine and the node on it. */
@@ -186,6 +187,7 @@ export class SimulatedNode {
         },
         changing: (thread, what) => {
           sim.detail(thread, what);
+          this.#checkNewFile(what);
           const isInline = thread.endsWith("/main");
           this.#events.changing(what, isInline);
           if (isInline && /^write \S+\/log\//.test(what)) sim.coverage.hit("main thread writes to the log");
@@ -269,6 +271,12 @@ export class SimulatedNode {
     this.#process = null;
     this.#isStopping = false;
     this.#events.ended();
+  }
+
+  #checkNewFile(change: string): void {
+    const path = /^(?:create|(?:rename|link) \S+) (\S+)$/.exec(change)?.[1];
+    if (path?.startsWith(`${this.dir}/`) && !isKnownPath(path.slice(this.dir.length + 1)))
+      this.#sim.fail(new Violation("data-paths.ts lists every file of a data directory", `${this.name}: ${change}`));
   }
 
   #output(text: string): void {

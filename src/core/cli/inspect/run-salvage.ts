@@ -7,7 +7,7 @@ import { RefusalError } from "./stopped-dir.ts";
 export async function runSalvage(ports: RuntimePorts, dir: string, file: string): Promise<number> {
   const { files, process: system } = ports;
   // The node's identity is not needed, and may be part of the damage.
-  const signs = [dataPaths.logDir(dir), ...dataPaths.dataFiles.map((name) => `${dir}/${name}`)];
+  const signs = [dataPaths.logDir(dir), ...dataPaths.namesOf("checkpoint").map((name) => `${dir}/${name}`)];
   if (signs.filter((one) => files.exists(one)).length < 2)
     throw new RefusalError(`${dir} is not the data directory of a node`);
   const path = system.resolvePath(file);

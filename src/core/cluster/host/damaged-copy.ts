@@ -10,8 +10,8 @@ import { dataPaths, isJsonObject, parseJson } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { ClusterNode, ClusterState } from "../../consensus/node/mod.ts";
 import { isVoter } from "../../consensus/raft/mod.ts";
-import { FileError, type Files, readText, replaceText, unlessDiskFull } from "../../ports/mod.ts";
-import { isImageName, removeDamagedData } from "../../storage/work/mod.ts";
+import { clearFiles, FileError, type Files, readText, replaceText, unlessDiskFull } from "../../ports/mod.ts";
+import { removeDamagedData } from "../../storage/work/mod.ts";
 import { forgetMembers, type Identity, isForcedToVote, readIdentity } from "./identity.ts";
 
 /** What a replica needs to find its way back. Damage may have taken any part. */
@@ -23,7 +23,7 @@ interface StoredRecord {
   readonly voterAddresses: readonly string[];
 }
 
-const { damagedDir, setAsideMark, logDir, changesDir, dataFiles, hardStateFile, replacementFile } = dataPaths;
+const { damagedDir, setAsideMark } = dataPaths;
 const recordOf = (dir: string): string => `${dir}/raft/replica.json`;
 const markOf = (dir: string): string => `${dir}/raft/damaged`;
 const identityOf = (dir: string): string => `${dir}/raft/node.json`;
@@ -91,20 +91,8 @@ export function clearDamage(files: Files, config: Config): string | null {
 function setAside(files: Files, dir: string): void {
   const aside = damagedDir(dir);
   const keeps = !isSetAside(files, dir);
-  const move = (from: string, to: string, names: readonly string[]): void => {
-    if (names.length === 0) return;
-    files.makeDir(to);
-    for (const name of names) {
-      if (keeps && !name.startsWith("spare-")) files.rename(`${from}/${name}`, `${to}/${name}`);
-      else files.remove(`${from}/${name}`);
-    }
-    files.syncDir(to);
-    files.syncDir(from);
-  };
-  for (const inner of [logDir, changesDir]) move(inner(dir), inner(aside), files.list(inner(dir)));
-  const isData = (name: string): boolean =>
-    isImageName(name) || [...dataFiles, hardStateFile, replacementFile].includes(name);
-  move(dir, aside, files.list(dir).filter(isData));
+  const kinds = ["log", "spare", "checkpoint", "image", "vote", "replacement"] as const;
+  clearFiles(files, dir, kinds, { moveTo: aside, deleting: keeps ? ["spare"] : kinds });
   files.makeDir(`${aside}/raft`);
   if (keeps) replaceText(files, identityOf(aside), readText(files, identityOf(dir)) ?? "", "synced");
   forgetMembers(files, dir);

@@ -1,5 +1,4 @@
-import { dataPaths } from "../../base/mod.ts";
-import { type Files, replaceText } from "../../ports/mod.ts";
+import { clearFiles, type Files, replaceText } from "../../ports/mod.ts";
 import { saveDatabase } from "../copy/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
@@ -25,12 +24,7 @@ export function markSuperseded(files: Files, dataDir: string): void {
 /** Deletes the log and the database if they are marked. The node keeps its ID, term and vote. Throws FileError. */
 export function discardSuperseded(files: Files, dataDir: string): void {
   if (!isSuperseded(files, dataDir)) return;
-  const dirs = [dataPaths.logDir(dataDir), dataPaths.changesDir(dataDir), dataDir];
-  for (const dir of dirs.filter((path) => files.exists(path))) {
-    const isData = (name: string): boolean => dir !== dataDir || dataPaths.dataFiles.includes(name);
-    for (const name of files.list(dir).filter(isData)) files.remove(`${dir}/${name}`);
-    files.syncDir(dir);
-  }
+  clearFiles(files, dataDir, ["log", "spare", "checkpoint"], "delete");
   files.remove(markOf(dataDir));
   files.syncDir(`${dataDir}/raft`);
 }

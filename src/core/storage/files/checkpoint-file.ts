@@ -9,7 +9,7 @@ import {
   term,
   type Verified,
 } from "../../base/mod.ts";
-import { type Files, verifyStored } from "../../ports/mod.ts";
+import { clearFiles, type Files, verifyStored } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   decodeCheckpointRecord,
@@ -18,7 +18,7 @@ import {
   SlotKind,
 } from "../log/mod.ts";
 import { sumsChecksum, sumsNameOf } from "./base-sums.ts";
-import { changesDir, checkpointFile, databaseFile, hardStateFile, logDir, snapshotFile } from "./paths.ts";
+import { checkpointFile, databaseFile, hardStateFile, snapshotFile } from "./paths.ts";
 import type { SnapshotShape } from "./shapes.ts";
 import { SlotFile } from "./slot-file.ts";
 
@@ -144,7 +144,7 @@ export function renameBase(files: Files, dir: string, file: RecordFile): void {
 
 type Disk = { readonly files: Files; readonly dir: string; readonly hasher: Hasher };
 
-const { replacementFile, dataFiles } = dataPaths;
+const { replacementFile } = dataPaths;
 
 /**
  * Makes the next start replace all data with the image `file`, whose `snapshot` may have a lower index and term than the log. The record
@@ -170,11 +170,8 @@ export function adoptReplacement(disk: Disk): void {
   if (files.exists(`${dir}/${base}`) && sumsChecksum(files, dir, base, pageCount) === checksum) {
     // The process that staged the record may have been killed before it synced the directory.
     files.syncDir(dir);
-    for (const inner of [logDir(dir), changesDir(dir)].filter((one) => files.exists(one))) {
-      for (const name of files.list(inner)) files.remove(`${inner}/${name}`);
-      files.syncDir(inner);
-    }
-    for (const name of dataFiles) files.remove(`${dir}/${name}`);
+    clearFiles(files, dir, ["log", "spare"], "delete");
+    for (const name of dataPaths.namesOf("checkpoint")) files.remove(`${dir}/${name}`);
     replaceSlots(disk, hardStateFile, SlotKind.hardState, encodeHardState({ term, votedFor: null }));
     replaceSlots(disk, checkpointFile, SlotKind.checkpoint, payload);
   }
