@@ -35,7 +35,7 @@ const usualSeedsPerProcess = 20;
 /** These clusters are small, and a new process runs at half its speed for the first seeds. */
 const smallSeedsPerProcess = 100;
 
-type Listener = (result: SeedResult) => "go on" | "stop";
+type Listener<Result = SeedResult> = (result: Result) => "go on" | "stop";
 
 /** Runs seeds in separate processes, one after another. Other output of the processes is printed. */
 export async function runInProcess(program: string, range: SeedRange, hear: Listener): Promise<void> {
@@ -49,25 +49,23 @@ export async function runInProcess(program: string, range: SeedRange, hear: List
       count: Math.min(seedsPerProcess, range.count - done),
       msMax,
     };
-    if (msMax <= 0 || (await runPart(program, { ...range, ...part }, hear)) === "stop") return;
+    const args = [program, "--range", JSON.stringify({ ...range, ...part })];
+    if (msMax <= 0 || (await runProgram(args, hear)) === "stop") return;
   }
 }
 
-function runPart(program: string, range: SeedRange, hear: Listener): Promise<ReturnType<Listener>> {
+/** Runs a program of the simulator, which prints each result as `@` and a line of JSON. */
+export function runProgram<Result>(args: readonly string[], hear: Listener<Result>): Promise<ReturnType<Listener>> {
   return new Promise((resolve, reject) => {
-    const child = spawn(
-      process.execPath,
-      [...roomyHeap, heapLimit, "--expose-gc", ...v8Flags, program, "--range", JSON.stringify(range)],
-      {
-        env: { GLIBC_TUNABLES: mallocTunables.join(":"), ...process.env },
-        stdio: ["ignore", "pipe", "inherit"],
-      },
-    );
+    const child = spawn(process.execPath, [...roomyHeap, heapLimit, "--expose-gc", ...v8Flags, ...args], {
+      env: { GLIBC_TUNABLES: mallocTunables.join(":"), ...process.env },
+      stdio: ["ignore", "pipe", "inherit"],
+    });
     let isStopped = false;
     createInterface({ input: child.stdout }).on("line", (line) => {
       if (isStopped) return;
       if (!line.startsWith("@")) console.log(line);
-      else if (hear(JSON.parse(line.slice(1)) as SeedResult) === "stop") {
+      else if (hear(JSON.parse(line.slice(1)) as Result) === "stop") {
         isStopped = true;
         child.kill();
       }
