@@ -21,9 +21,12 @@ async function portsWithBundle(program: string): Promise<RuntimePorts> {
 
 const program = runtime === "node" ? process.env.QUOLITE_THREAD_PROGRAM : undefined;
 
+/** Returns the ports whose threads start fastest. */
+export const usualPorts = async (): Promise<RuntimePorts> => (program === undefined ? ports : portsWithBundle(program));
+
 /** Returns an `open` in which `change` has replaced some of the ports. */
 export async function openWith(change: (usual: RuntimePorts) => Partial<RuntimePorts>): Promise<Open> {
-  const usual = program === undefined ? ports : await portsWithBundle(program);
+  const usual = await usualPorts();
   return createOpen({ ...usual, ...change(usual) }, { tmpdir, mkdtempSync, rmSync }, (url, options) =>
     fetch(url, options),
   );

@@ -13,6 +13,9 @@ export interface TokenFinder {
   find(hash: string, mayBeNew: boolean): Found;
 }
 
+/** Hears of each request with a token that is not valid. `name` is that of `lastNameOf`. */
+export type RefusalListener = (client: string, name: string | null, reason: string) => void;
+
 const admin: Identity = { name: "admin", permissions: permissionsOf(["all"]) };
 /** A node needs `query` to ask the leader for a read index. */
 const node: Identity = { name: "node", permissions: permissionsOf(["join", "join-read-only", "remove", "query"]) };
@@ -27,14 +30,14 @@ export class IssuedCredentials {
   readonly keys: ClusterKeys | null;
   /** Replaced once the node has a store. */
   tokens: TokenFinder = { find: () => (this.keys === null ? "nobody" : "unavailable") };
-  /** Hears of each request with a token that is not valid. `name` is that of `lastNameOf`. */
-  onRefused: (client: string, name: string | null, reason: string) => void = () => undefined;
+  readonly #onRefused: RefusalListener | undefined;
   /** By hash. A withdrawal deletes the token's row, so only this remembers whose it was. */
   readonly #lastNames = new Map<string, string>();
   readonly #foreign: ForeignTokens | null;
   readonly #keyUsers = new Map<string, Identity>();
 
-  constructor(keys: ClusterKeys | null, foreign: ForeignTokens | null) {
+  constructor(keys: ClusterKeys | null, foreign: ForeignTokens | null, onRefused?: RefusalListener) {
+    this.#onRefused = onRefused;
     this.keys = keys;
     this.#foreign = foreign;
     const readKeys = (): void => {
@@ -88,7 +91,7 @@ export class IssuedCredentials {
   /** Reports credentials that were not recognized, if they are a secret of this cluster's kind. */
   refused(authorization: string | null, client: string, why: "nobody" | "expired"): void {
     if (this.#secretIn(authorization) === null) return;
-    this.onRefused(client, this.lastNameOf(authorization), why === "expired" ? why : "withdrawn or unknown");
+    this.#onRefused?.(client, this.lastNameOf(authorization), why === "expired" ? why : "withdrawn or unknown");
   }
 
   #remember(hash: string, name: string): void {

@@ -2,6 +2,7 @@ import { done, failed, isPromise, type Outcome } from "../base/mod.ts";
 import type { Logger } from "../ports/mod.ts";
 import type { ClusterKeys } from "./cluster-key.ts";
 import type { FindUser } from "./credential-store.ts";
+import type { RefusalListener } from "./issued-credentials.ts";
 import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./watched-credentials.ts";
 
 /**
@@ -14,6 +15,7 @@ export async function openCredentials(
   log: Logger,
   usesDatabases = (): boolean => true,
   keys: ClusterKeys | null = null,
+  onRefused?: RefusalListener,
 ): Promise<Outcome<NodeCredentials>> {
   const { authFile, authTokenKeyFile, authAudience } = config;
   const hasIssuer = (config.authJwks ?? config.authIssuer) !== null;
@@ -22,7 +24,7 @@ export async function openCredentials(
   if (authFile !== null || keys !== null) {
     // Loaded lazily, because most embedded databases have no users.
     const { watchCredentials } = await import("./watched-credentials.ts");
-    return watchCredentials(ports, config, log, usesDatabases, keys);
+    return watchCredentials(ports, config, log, usesDatabases, keys, onRefused);
   }
   if (hasIssuer || authTokenKeyFile !== null)
     return failed(

@@ -7,7 +7,7 @@ import type { Authorizer, FindUser, RequestOrigin } from "./credential-store.ts"
 import { CredentialStore } from "./credential-store.ts";
 import { parseCredentials, type User } from "./credentials-file.ts";
 import { type ForeignConfig, openForeignTokens } from "./foreign-tokens.ts";
-import { IssuedCredentials, type TokenFinder } from "./issued-credentials.ts";
+import { IssuedCredentials, type RefusalListener, type TokenFinder } from "./issued-credentials.ts";
 import type { IssuerPorts } from "./issuer-keys.ts";
 import { PasswordChecks } from "./password-checks.ts";
 import { warnOfTablesClaim } from "./token-claims.ts";
@@ -31,7 +31,7 @@ export interface NodeCredentials {
 
 /** What the cluster's tokens need of a node's credentials. */
 export interface KeyedCredentials {
-  readonly uses: Pick<IssuedCredentials, "lastNameOf" | "onRefused">;
+  readonly uses: Pick<IssuedCredentials, "lastNameOf">;
   readonly keys: ClusterKeys;
   useTokens(tokens: TokenFinder): void;
   /** Returns why a token with this name and subject would not work, or null. */
@@ -59,6 +59,7 @@ export function watchCredentials(
   log: Logger,
   usesDatabases: () => boolean,
   keys: ClusterKeys | null,
+  onRefused?: RefusalListener,
 ): Outcome<NodeCredentials> {
   const { authFile, authTokenKeyFile, joinAs } = config;
   const { files, timers, entropy, workers } = ports;
@@ -77,7 +78,7 @@ export function watchCredentials(
   const checks = new PasswordChecks(workers, timers, log);
   const foreign = openForeignTokens(ports, config, log);
   if (!foreign.ok) return foreign;
-  const issued = new IssuedCredentials(keys, foreign.value);
+  const issued = new IssuedCredentials(keys, foreign.value, onRefused);
   const store = new CredentialStore(users, tokens, joinAs, entropy, checks, usesDatabases, issued);
   if (store.own === "hashed")
     return failed(`-join-as needs the password of ${joinAs} itself, and ${authFile} has only a hash of it`);

@@ -171,7 +171,7 @@ function restoredNode(
   /** Retries while a member is unreachable, because a brief outage must not make the cluster start empty. */
   const allowDatabases = async (): Promise<void> => {
     while (!signal.aborted && host.cluster.role === "leader") {
-      const refusal = await local.loads.databases?.use();
+      const refusal = await local.loads.databases.use();
       if (refusal?.type !== "text") return;
       log.log("store", `the restore waits: ${refusal.message}`);
       await delay(timers, retryMs, signal);

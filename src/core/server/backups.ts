@@ -6,7 +6,6 @@ import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics, Registry } from "../metrics/mod.ts";
 import type { Files, Logger, RuntimePorts } from "../ports/mod.ts";
-import type { AutomaticKeys } from "../requests/deduplication/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject, Service } from "../service/mod.ts";
 import { AutoRestore, isNewNode } from "./auto-restore.ts";
@@ -128,6 +127,7 @@ export class Backups {
   readonly #log: Logger;
   #dataDir = "";
   #writesBackups = false;
+  #mayLackVolume = false;
   /** Whether a restored node is still finding out if its writes can reach the backup replica. */
   #isSettling = false;
 
@@ -168,14 +168,19 @@ export class Backups {
     return this.#restore.isInProgress || this.#isSettling;
   }
 
+  /** Whether this process began with an empty data directory, and writes or restores a backup, as every node without a volume does. */
+  get mayLackVolume(): boolean {
+    return this.#mayLackVolume;
+  }
+
   /** See `AutoRestore.repeating`. */
   get repeatedRestore(): Promise<void> | null {
     return this.#restore.repeating;
   }
 
   /** Downloads the backup for a new node. An error is fatal. */
-  prepare(host: NodeHost, local: LocalOperations, keys: AutomaticKeys, signal: AbortSignal): Promise<Outcome<null>> {
-    keys.mayLackVolume = isNewNode(host) && (this.#writesBackups || this.#restore.isInProgress);
+  prepare(host: NodeHost, local: LocalOperations, signal: AbortSignal): Promise<Outcome<null>> {
+    this.#mayLackVolume = isNewNode(host) && (this.#writesBackups || this.#restore.isInProgress);
     return this.#restore.prepare(host, local, signal);
   }
 

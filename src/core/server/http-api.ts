@@ -82,7 +82,7 @@ export interface HttpApiOptions {
 export interface ClientListener {
   readonly server: HttpServer;
   /** Null if the main thread serves the clients. */
-  readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls" | "settingsChanged"> | null;
+  readonly threads: Pick<ServingThreads, "count" | "measure" | "sendMemberUrls" | "settingsChanged"> | null;
   /** For example `127.0.0.1:4001`. */
   readonly boundAddress: string;
   /** Guests connect to this port, so a node without it loads none of their code. */
@@ -232,7 +232,7 @@ async function serveInThreads(
   settings: PortSettings,
   https: HttpsOptions | null,
 ): Promise<Outcome<ServingThreads>> {
-  const { ports, config, monitoring } = options;
+  const { ports, config } = options;
   const { process: system } = ports;
   if (system.os !== "linux") return failed("only Linux lets threads share a port");
   if (!config.memoryPlan.allowsServingThreads) return failed("they need a node with 512 MiB of memory");
@@ -251,7 +251,6 @@ async function serveInThreads(
       refusedHandshake: (...refusal) => https?.refused(...refusal),
       log: (text) => options.log.log("http", text),
     });
-    monitoring.collect = () => threads.measure();
     return done(threads);
   } catch (error) {
     return failed(messageOf(error));

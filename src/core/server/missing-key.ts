@@ -34,12 +34,43 @@ export function watchForTokens({ store: { settings } }: NodeHost, found: () => v
 }
 
 /** For secured data without its key: returns why it must not be served, or null after a warning if it is still protected or meant to be open. */
-export function missingKeyError(config: Config, log: Logger): string | null {
+function missingKeyError(config: Config, log: Logger): string | null {
   const problem = `${config.dataDir} is secured with a cluster key, but this node has none`;
   if (config.authFile === null && !config.httpTls?.verifyClient && !config.isKeyWaived)
     return `${problem}, so it would be open to everyone: ${cure}, or override this with -without-cluster-key`;
   log.log("auth", `warning: ${problem}, so the cluster's tokens neither work nor protect it`);
   return null;
+}
+
+/** What follows for a node without a key once its data turns out to be secured. */
+export class MissingKey {
+  readonly #config: Config;
+  readonly #log: Logger;
+  readonly #hasPorts: boolean;
+  #isFound = false;
+  #error: string | null = null;
+
+  constructor(config: Config, log: Logger, hasPorts: boolean) {
+    this.#config = config;
+    this.#log = log;
+    this.#hasPorts = hasPorts;
+  }
+
+  /** Called when the directory's mark or the log shows that the data is secured. */
+  found(): void {
+    if (!this.#isFound) this.#error = missingKeyError(this.#config, this.#log);
+    this.#isFound = true;
+  }
+
+  /** Why the node must not serve others, or null. */
+  get error(): string | null {
+    return this.#error;
+  }
+
+  /** Why the node must end, or null. A node without ports exposes nothing, and goes on. */
+  get fatalError(): string | null {
+    return this.#hasPorts ? this.#error : null;
+  }
 }
 
 /** Warns if a loaded backup has tokens. That is no error, because a copy for development needs no key. */

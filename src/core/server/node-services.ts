@@ -24,7 +24,7 @@ import { ActivityMonitor, type ClusterOperations, LocalOperations } from "../req
 import { housekeeper, type LocalGuests, type Service } from "../service/mod.ts";
 import type { DifferenceScope } from "../storage/work/mod.ts";
 import { MeasuredMemory } from "../storage/work/mod.ts";
-import type { HubServices } from "./guests/mod.ts";
+import type { Guests, HubServices } from "./guests/mod.ts";
 import {
   ClusterWorkload,
   DatabaseIdentities,
@@ -51,17 +51,22 @@ interface NodeServicesOptions {
   readonly joinAddresses: JoinAddresses;
   readonly ports: Pick<RuntimePorts, "clock" | "compression" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
-  createGuests(services: HubServices): LocalGuests;
+  /** Returns the result of `buildServices`, for the calls of an earlier part to a later one. Throws until that has returned. */
+  finished(): NodeServices;
+  /** Returns null if the node has no port for guests. */
+  createGuests(services: HubServices): Guests | null;
   readonly log: Logger;
   readDirectly(sql: string): Promise<readonly object[] | null>;
   /** True until the initial restore has finished. */
   isRestoring(): boolean;
+  /** See `Backups.mayLackVolume`. */
+  mayLackVolume(): boolean;
   /** Called when the last byte of a backup is ready. */
   backedUp(): void;
   /** Called when `Service.memberUrls` has changed. */
   memberUrlsChanged(): void;
   /** Called when `Service.usesDatabases` may have changed. */
-  settingsChanged?(): void;
+  settingsChanged(): void;
   /** Aborted when the node begins to stop. */
   readonly stopping: AbortSignal;
   /** Aborted when the node's host is closed. */
@@ -76,23 +81,17 @@ const recordMsMax = 10_000;
 const hubContactMsMax = 5_000;
 
 /** The parts that serve clients and other nodes, built around a node's host. */
-export class NodeServices {
+export interface NodeServices {
   readonly host: NodeHost;
   readonly closing: AbortSignal;
-  readonly credentials: NodeCredentials;
   readonly local: LocalOperations;
   readonly subscriptions: Subscriptions;
-  readonly abilities: CommonAbility;
-  readonly guard: JoinGuard;
-  readonly membership: Membership;
   readonly forwarder: Forwarder;
   readonly statementForwarder: StatementForwarder;
   readonly settings: SharedSettings;
-  readonly erasure: NodeErasure;
   readonly leases: Leases;
   /** Null without a cluster key. */
   readonly tokens: Tokens | null;
-  readonly keys: AutomaticKeys;
   readonly identities: DatabaseIdentities;
   readonly databases: NamedDatabases;
   /** Interval at which consumers of row changes renew their interest. */
@@ -110,156 +109,213 @@ export class NodeServices {
   readonly reaper: MemberReaper;
   readonly maintenance: Maintenance;
   readonly leaderWatch: LeaderWatch;
-  readonly joinAddresses: JoinAddresses;
+}
 
-  constructor(options: NodeServicesOptions) {
-    const { host, config, credentials, ports, identity, log, stopping, closing, joinAddresses } = options;
-    const { clock, timers } = ports;
-    this.host = host;
-    this.closing = closing;
-    this.joinAddresses = joinAddresses;
-    this.credentials = credentials;
-    this.keys = new AutomaticKeys(host, clock);
-    this.local = new LocalOperations(
-      host,
-      this.keys,
-      ports,
-      config.transactions,
-      credentials.userOf,
-      options.backedUp,
-      log,
-    );
-    this.local.revocations = new Revocations(credentials.isRevoked, timers);
-    const idempotentWrites = new IdempotentWrites(host);
-    const raft = raftSettings(config, identity.id);
-    const place = { address: config.raftAdvertised.text, dataDirId: identity.nonce };
-    const asking = { timers, signal: stopping, file: new AbilityFile(ports.files, config.dataDir) };
-    const abilities = new CommonAbility(host, asking, (ability, isCommon) => {
-      if (ability === "vector-indexes") Atomics.store(host.pool.memory.mayIndexVectors, 0, Number(isCommon));
-      if (ability !== "log-differences" && ability !== "split-differences") return;
-      // During a rolling upgrade a node must be able to return to the release of the others.
-      host.keepDifferences(differenceScopeOf(abilities));
-      if (ability === "log-differences" && isCommon && host.cluster.others.length > 0)
-        log.log("store", "the log keeps differences of pages: all members know that format");
-    });
-    this.abilities = abilities;
-    this.keys.members = abilities;
-    this.guard = new JoinGuard(host, abilities);
-    this.membership = new Membership(this, place, raft, ports);
-    const electionMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);
-    const waitMsMax = config.hub === null ? electionMsMax : Math.max(electionMsMax, hubContactMsMax);
-    this.leaderWatch = new LeaderWatch(host.cluster, clock, timers, waitMsMax);
-    const client = new LeaderClient(host, this.leaderWatch);
-    this.forwarder = new Forwarder(client, this.local);
-    this.statementForwarder = new StatementForwarder({ client, local: this.local, idempotentWrites }, ports);
-    this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
-    this.erasure = new NodeErasure(host, { timers, files: ports.files, log, dir: config.dataDir, stopping });
-    this.identities = new DatabaseIdentities(host, this.local);
-    const leasing = { host, local: this.local, forwarder: this.forwarder, closing, readDirectly: options.readDirectly };
-    this.leases = new Leases(leasing, options.service, { clock, timers }, stopping);
-    const { keyed } = credentials;
-    this.tokens = keyed === undefined ? null : new Tokens(this, keyed, options.service, { ...ports, log });
-    this.databases = new NamedDatabases(this, options.service, { clock, timers }, options.sizes.sweepRowsMax);
-    this.local.loads.databases = {
-      use: () => this.settings.useDatabases(),
-      sweep: () => this.databases.sweep(),
-      replaced: (database) => {
-        this.leases.keeper?.replaced(database);
-        if (database !== undefined) return;
-        if (this.tokens === null) void warnOfLoadedTokens(this.local, log);
-        else this.tokens.changed();
-      },
-    };
-    this.local.standalonePragmas.settings = this.settings;
-    this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
-    this.webhookIdleMsMax = options.sizes.webhookIdleMsMax;
-    const isOnLoopback = isLoopback(config.httpAddress);
-    const { memberUrlsChanged } = options;
-    this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
-    const settingsChanged = (): void => options.settingsChanged?.();
-    host.cluster.watch(() => {
-      // The store exists once there is a leader. Adding the same watcher again has no effect.
-      if (host.cluster.leader !== null) host.store.settings.watch(settingsChanged);
-      settingsChanged();
-    });
-    const processMemory = (): MeasuredMemory => new MeasuredMemory(ports, host.pool.memory.system);
-    this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config, processMemory);
-    const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
-    new MajoritySpace(host, timers, stopping);
-    this.probes = new NodeProbes(host, fullLeader, clock, timers, closing);
-    const node = {
-      cluster: host.cluster,
-      network: host.network,
-      copy: host.copy,
-      nonce: identity.nonce,
-      credentials,
-      joinAddresses,
-      clusterId: () => host.clusterId,
-      isRestoring: () => options.isRestoring(),
-      isDownloading: () => host.downloadPercent !== null,
-      commitIndex: () => host.node.commitIndex,
-      committedConfiguration: () => host.node.raftStatus.committed.configuration,
-      bootstrap: (...[clusterId, configuration]: Parameters<ClusterOperations["bootstrap"]>) =>
-        this.local.cluster.bootstrap(clusterId, configuration),
-      recordSelf: () => this.membership.recordSelf({ deadlineMs: host.nowMs() + recordMsMax, signal: stopping }),
-    };
-    this.formation = new Formation(node, config, { ...ports, hasher: options.hasher, log }, stopping);
-    const { transactions } = this.local;
-    const confirmLeadership = async (): Promise<boolean> =>
-      (await this.local.readIndex(null, housekeeper)).type === "index";
-    const activity = new ActivityMonitor({
-      host,
-      confirmLeadership,
-      transactions,
-      userOf: credentials.userOf,
-      ports,
-      log,
-    });
-    const { statementLog } = host;
-    if (credentials.keyed !== undefined)
-      credentials.keyed.uses.onRefused = (...use) => statementLog.refusedToken(...use);
-    closing.addEventListener("abort", () => statementLog.close());
-    this.activity = activity;
-    transactions.timedOut = (tracked) => void activity.log("a transaction took too long and was rolled back", tracked);
-    this.workload = new ClusterWorkload(host, activity, ports);
-    this.peers = new PeerService({
-      host,
-      dataDirId: identity.nonce,
-      authorizer: credentials.authorizer,
-      userOf: credentials.userOf,
-      log,
-      local: this.local,
-      idempotentWrites,
-      membership: this.membership,
-      hasAbility,
-      settings: this.settings,
-      databases: this.databases,
-      leases: this.leases,
-      erasure: this.erasure,
-      identities: this.identities,
-      clusterWatch: this.clusterWatch,
-      workload: this.workload,
-      listGuests: () => this.guests.list(),
-      isRestoring: () => options.isRestoring(),
-      notified: (founder) => this.formation.notified(founder),
-      images: {
-        ...snapshotCalls(host.snapshots, host.network, host.receiptsAt, config.compressSnapshots),
-        ...host.rowChanges.calls,
-      },
-    });
-    this.guests = options.createGuests(this);
-    this.leave = new GracefulLeave(this, config, clock, timers);
-    this.maintenance = new Maintenance(
-      config,
-      maintained(host, this.local, stopping),
-      { ...ports, log, signal: stopping },
-      host.metrics.store,
-    );
-    this.reaper = new MemberReaper(this, config, raft.tickMs, { timers, log, signal: stopping });
-  }
+/**
+ * Builds the services in layers, each from the ones before it. Many of them watch the cluster, and hear of a change in the order in which
+ * they are built here.
+ */
+export function buildServices(options: NodeServicesOptions): { services: NodeServices; guests: Guests | null } {
+  const { host, config, credentials, ports, identity, log, stopping, closing } = options;
+  const { clock, timers } = ports;
+  const requests = buildRequests(options);
+  const features = buildFeatures(options, requests);
+  const watchers = buildWatchers(options, requests, features);
+  const { local, abilities, membership } = requests;
+  const formation = buildFormation(options, requests);
+  const activity = new ActivityMonitor({
+    host,
+    confirmLeadership: async () => (await local.readIndex(null, housekeeper)).type === "index",
+    transactions: local.transactions,
+    userOf: credentials.userOf,
+    ports,
+    log,
+  });
+  closing.addEventListener("abort", () => host.statementLog.close());
+  const workload = new ClusterWorkload(host, activity, ports);
+  const peers = new PeerService({
+    host,
+    dataDirId: identity.nonce,
+    authorizer: credentials.authorizer,
+    userOf: credentials.userOf,
+    log,
+    local,
+    idempotentWrites: requests.idempotentWrites,
+    membership,
+    hasAbility,
+    settings: features.settings,
+    databases: features.databases,
+    leases: features.leases,
+    erasure: features.erasure,
+    identities: features.identities,
+    clusterWatch: watchers.clusterWatch,
+    workload,
+    listGuests: () => options.finished().guests.list(),
+    isRestoring: options.isRestoring,
+    notified: (founder) => formation.notified(founder),
+    images: {
+      ...snapshotCalls(host.snapshots, host.network, host.receiptsAt, config.compressSnapshots),
+      ...host.rowChanges.calls,
+    },
+  });
+  const guests = options.createGuests({ host, peers, abilities, tokens: features.tokens });
+  const background = { ...ports, log, signal: stopping };
+  const services = {
+    ...requests,
+    ...features,
+    ...watchers,
+    host,
+    closing,
+    webhookIdleMsMax: options.sizes.webhookIdleMsMax,
+    formation,
+    activity,
+    workload,
+    peers,
+    guests: guests ?? { counts: null, list: () => [] },
+    leave: new GracefulLeave({ host, credentials, local }, config, clock, timers),
+    maintenance: new Maintenance(config, maintained(host, local, stopping), background, host.metrics.store),
+    reaper: new MemberReaper({ host, local }, config, raftSettings(config, identity.id).tickMs, background),
+  };
+  return { services, guests };
+}
+
+/** The layer that runs requests here or sends them to the leader, and changes the membership. */
+interface Requests extends Pick<NodeServices, "local" | "leaderWatch" | "forwarder" | "statementForwarder"> {
+  readonly abilities: CommonAbility;
+  readonly idempotentWrites: IdempotentWrites;
+  readonly guard: JoinGuard;
+  readonly membership: Membership;
+}
+
+function buildRequests(options: NodeServicesOptions): Requests {
+  const { host, config, ports, identity } = options;
+  const abilities = watchAbilities(options);
+  const local = buildLocal(options, abilities);
+  const idempotentWrites = new IdempotentWrites(host);
+  const guard = new JoinGuard(host, abilities);
+  const place = { address: config.raftAdvertised.text, dataDirId: identity.nonce };
+  const membership = new Membership({ host, local, guard }, place, raftSettings(config, identity.id), ports);
+  const electionMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);
+  const waitMsMax = config.hub === null ? electionMsMax : Math.max(electionMsMax, hubContactMsMax);
+  const leaderWatch = new LeaderWatch(host.cluster, ports.clock, ports.timers, waitMsMax);
+  const client = new LeaderClient(host, leaderWatch);
+  const forwarder = new Forwarder(client, local);
+  const statementForwarder = new StatementForwarder({ client, local, idempotentWrites }, ports);
+  return { abilities, local, idempotentWrites, guard, membership, leaderWatch, forwarder, statementForwarder };
+}
+
+function watchAbilities({ host, config, ports, log, stopping }: NodeServicesOptions): CommonAbility {
+  const asking = { timers: ports.timers, signal: stopping, file: new AbilityFile(ports.files, config.dataDir) };
+  const abilities = new CommonAbility(host, asking, (ability, isCommon) => {
+    if (ability === "vector-indexes") Atomics.store(host.pool.memory.mayIndexVectors, 0, Number(isCommon));
+    if (ability !== "log-differences" && ability !== "split-differences") return;
+    // During a rolling upgrade a node must be able to return to the release of the others.
+    host.keepDifferences(differenceScopeOf(abilities));
+    if (ability === "log-differences" && isCommon && host.cluster.others.length > 0)
+      log.log("store", "the log keeps differences of pages: all members know that format");
+  });
+  return abilities;
 }
 
 function differenceScopeOf({ states }: CommonAbility): DifferenceScope {
   if (states["log-differences"] !== "all") return "none";
   return states["split-differences"] === "all" ? "all" : "single-entry";
+}
+
+/** The features run their SQL through this, and it reports back to them, so it reaches them through `finished`. */
+function buildLocal(options: NodeServicesOptions, abilities: CommonAbility): LocalOperations {
+  const { host, config, credentials, ports, log, finished } = options;
+  return new LocalOperations({
+    host,
+    keys: new AutomaticKeys(host, ports.clock, abilities, options.mayLackVolume),
+    ports,
+    limits: config.transactions,
+    log,
+    userOf: credentials.userOf,
+    revocations: new Revocations(credentials.isRevoked, ports.timers),
+    backedUp: options.backedUp,
+    timedOut: (tracked) => void finished().activity.log("a transaction took too long and was rolled back", tracked),
+    settings: () => finished().settings,
+    databases: {
+      use: () => finished().settings.useDatabases(),
+      sweep: () => finished().databases.sweep(),
+      replaced: (database) => {
+        const { leases, tokens, local } = finished();
+        leases.keeper?.replaced(database);
+        if (database !== undefined) return;
+        if (tokens === null) void warnOfLoadedTokens(local, log);
+        else tokens.changed();
+      },
+    },
+  });
+}
+
+/** The layer that keeps its state in the database or in the cluster's settings. */
+interface Features extends Pick<NodeServices, "settings" | "identities" | "leases" | "tokens" | "databases"> {
+  readonly erasure: NodeErasure;
+}
+
+function buildFeatures(options: NodeServicesOptions, { local, forwarder, guard, abilities }: Requests): Features {
+  const { host, config, credentials, service, sizes, ports, log, stopping, closing, readDirectly } = options;
+  const { clock, timers, files } = ports;
+  const settings = new SharedSettings({ host, local, forwarder, guard }, { clock, timers, log, closing }, sizes);
+  const erasure = new NodeErasure(host, { timers, files, log, dir: config.dataDir, stopping });
+  const identities = new DatabaseIdentities(host, local);
+  const leases = new Leases({ host, local, forwarder, closing, readDirectly }, service, { clock, timers }, stopping);
+  const { keyed } = credentials;
+  const tokens =
+    keyed === undefined
+      ? null
+      : new Tokens({ host, local, settings, abilities, closing }, keyed, service, { ...ports, log });
+  const named = { host, local, settings, erasure, leases, tokens, credentials, closing };
+  const databases = new NamedDatabases(named, service, { clock, timers }, sizes.sweepRowsMax);
+  return { settings, erasure, identities, leases, tokens, databases };
+}
+
+/** The layer that follows the cluster, the data and the disks, and tells clients about them. */
+type Watchers = Pick<NodeServices, "renewMs" | "clusterWatch" | "subscriptions" | "probes">;
+
+function buildWatchers(
+  options: NodeServicesOptions,
+  { local }: Requests,
+  { identities, settings }: Features,
+): Watchers {
+  const { host, config, service, ports, log, stopping, closing, memberUrlsChanged, settingsChanged } = options;
+  const { clock, timers } = ports;
+  const isOnLoopback = isLoopback(config.httpAddress);
+  const clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
+  host.cluster.watch(() => {
+    // The store exists once there is a leader. Adding the same watcher again has no effect.
+    if (host.cluster.leader !== null) host.store.settings.watch(settingsChanged);
+    settingsChanged();
+  });
+  const renewMs = options.sizes.captureIdleMsMax / renewalsMin;
+  const streamed = { host, local, identities, settings, renewMs, clusterWatch };
+  const processMemory = (): MeasuredMemory => new MeasuredMemory(ports, host.pool.memory.system);
+  const subscriptions = new Subscriptions(streamed, service, { clock, timers, log }, config, processMemory);
+  const fullLeader = new FullLeader({ host, local }, { clock, timers, log, signal: stopping });
+  new MajoritySpace(host, timers, stopping);
+  const probes = new NodeProbes(host, fullLeader, clock, timers, closing);
+  return { renewMs, clusterWatch, subscriptions, probes };
+}
+
+function buildFormation(options: NodeServicesOptions, { local, membership }: Requests): Formation {
+  const { host, config, credentials, joinAddresses, ports, hasher, log, stopping } = options;
+  const node = {
+    cluster: host.cluster,
+    network: host.network,
+    copy: host.copy,
+    nonce: options.identity.nonce,
+    credentials,
+    joinAddresses,
+    clusterId: () => host.clusterId,
+    isRestoring: options.isRestoring,
+    isDownloading: () => host.downloadPercent !== null,
+    commitIndex: () => host.node.commitIndex,
+    committedConfiguration: () => host.node.raftStatus.committed.configuration,
+    bootstrap: (...[clusterId, configuration]: Parameters<ClusterOperations["bootstrap"]>) =>
+      local.cluster.bootstrap(clusterId, configuration),
+    recordSelf: () => membership.recordSelf({ deadlineMs: host.nowMs() + recordMsMax, signal: stopping }),
+  };
+  return new Formation(node, config, { ...ports, hasher, log }, stopping);
 }

@@ -1,5 +1,6 @@
 import { done } from "../base/mod.ts";
-import { type DamagePolicy, type NodeExit, NodeServer, type NodeServerOptions } from "./node-server.ts";
+import { type NodeExit, NodeServer } from "./node-server.ts";
+import type { DamagePolicy, NodeServerOptions } from "./node-stages.ts";
 
 /** Pauses before further copies for a disk that keeps failing. They start over once a copy has lasted for a day. */
 const copyPauseMs = { first: 2_000, max: 6 * 3_600_000, resetAfter: 24 * 3_600_000 } as const;

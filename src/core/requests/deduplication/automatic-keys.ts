@@ -50,16 +50,12 @@ const unknownWrite = (offer = ""): LocalReply =>
  * `automatic-key-rules.ts` explains how a write is judged.
  */
 export class AutomaticKeys implements KeyGate {
-  /** Set once the node is fully constructed. Until all members have the ability, the keys are stored like explicit ones. */
-  members: MemberSupport = {
-    states: { receipts: "all", "ticket-renewal": "all", "provisional-tickets": "all" },
-    asking: null,
-  };
-  /** Whether this process began with an empty data directory, and writes or restores a backup, as every node without a volume does. */
-  mayLackVolume = false;
   readonly loads: RunningLoads;
   readonly #host: DeduplicationHost;
   readonly #clock: Clock;
+  /** Until all members have the ability, the keys are stored like explicit ones. */
+  readonly #members: MemberSupport;
+  readonly #mayLackVolume: () => boolean;
   /** The keys with a write in progress, whose receipt may be missing yet. */
   readonly #running = new Map<bigint, Promise<void>>();
   /** The database of each of those writes that has a provisional ticket. */
@@ -67,9 +63,12 @@ export class AutomaticKeys implements KeyGate {
   /** Writes that an administrator has ended. Their clients send them again if the reply gets lost. */
   readonly #endedSeqs = new Map<bigint, number>();
 
-  constructor(host: DeduplicationHost, clock: Clock) {
+  /** `mayLackVolume` tells whether this node may lose its data directory whenever its process ends. */
+  constructor(host: DeduplicationHost, clock: Clock, members: MemberSupport, mayLackVolume: () => boolean) {
     this.#host = host;
     this.#clock = clock;
+    this.#members = members;
+    this.#mayLackVolume = mayLackVolume;
     this.loads = new RunningLoads(clock);
   }
 
@@ -126,12 +125,12 @@ export class AutomaticKeys implements KeyGate {
 
   /** Resolves when the members have been asked whether they know receipts. Null if there is no need to wait for that. */
   get #pendingSupport(): Promise<unknown> | null {
-    const { members } = this;
+    const members = this.#members;
     return members.states.receipts === "unknown" && !this.#host.recent.receipts.hasReceipts ? members.asking : null;
   }
 
   get #logsReceipts(): boolean {
-    const state = this.members.states.receipts;
+    const state = this.#members.states.receipts;
     // A member that does not answer had the ability if any leader has written a receipt.
     return state === "all" || (state === "unknown" && this.#host.recent.receipts.hasReceipts);
   }
@@ -162,7 +161,7 @@ export class AutomaticKeys implements KeyGate {
       isExpired: ticket.isProvisional && this.#mayHaveLoadedData(database),
       isHiddenByLoad,
       mayOffer: canRenew && isLogged,
-      mayOfferProvisional: this.members.states["provisional-tickets"] === "all",
+      mayOfferProvisional: this.#members.states["provisional-tickets"] === "all",
     });
   }
 
@@ -189,8 +188,8 @@ export class AutomaticKeys implements KeyGate {
 
   #ticketReply(canRenew: boolean): LocalReply {
     // If each restart is a restore, a write that a proxy refuses meanwhile would end as unknown, whereas a request for a ticket just waits.
-    const isTransient = this.mayLackVolume && this.#host.cluster.configuration.members.length === 1;
-    const lasts = canRenew && !isTransient && this.members.states["ticket-renewal"] === "all";
+    const isTransient = this.#mayLackVolume() && this.#host.cluster.configuration.members.length === 1;
+    const lasts = canRenew && !isTransient && this.#members.states["ticket-renewal"] === "all";
     const body = formatTicketAnswer({ seq: Math.floor(this.#clock.nowMs() * 1000), ticket: this.#ticket(), lasts });
     return { type: "json", body: new TextEncoder().encode(body), failure: null };
   }

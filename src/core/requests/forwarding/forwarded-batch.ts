@@ -121,7 +121,7 @@ export class ForwardedBatch implements LeaderOperation<Reply> {
   async #confirmedCount(leader: NodeAddress): Promise<number> {
     // `PRAGMA foreign_keys=OFF` holds only for its sender.
     const { client, local } = this.#runners;
-    if ((local.standalonePragmas.settings?.foreignKeysOff?.untilMs ?? 0) > client.watch.clock.nowMs()) return 0;
+    if ((local.standalonePragmas.settings().foreignKeysOff?.untilMs ?? 0) > client.watch.clock.nowMs()) return 0;
     const count = this.#countWhile(({ tableRules }) => tableRules === undefined);
     const candidates = this.#senders.filter((_, at) => at < count && this.#bodies[at]?.length !== 0);
     const unchecked = [...new Set(candidates.map(({ authorization }) => authorization))];

@@ -1,4 +1,3 @@
-import { present } from "../../base/mod.ts";
 import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
 import type { KeyGate } from "./deduplication-hooks.ts";
@@ -7,7 +6,7 @@ import type { RequestContext } from "./request-context.ts";
 import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
 
 /** The part of named database management that loads depend on. */
-interface DatabaseDuties {
+export interface DatabaseDuties {
   /** Enables named databases once all members support them. Returns the refusal otherwise. */
   use(): Promise<Refusal | null>;
   /** Starts to free unreferenced pages. */
@@ -21,12 +20,18 @@ export class FileLoads {
   readonly #host: RequestContext;
   readonly #keys: KeyGate;
   readonly named: NamedLoads;
-  /** Set once the node is fully constructed. */
-  databases: DatabaseDuties | null = null;
+  readonly databases: DatabaseDuties;
 
-  constructor(host: RequestContext, local: StatementRunner, keys: KeyGate, entropy: Entropy) {
+  constructor(
+    host: RequestContext,
+    local: StatementRunner,
+    keys: KeyGate,
+    entropy: Entropy,
+    databases: DatabaseDuties,
+  ) {
     this.#host = host;
     this.#keys = keys;
+    this.databases = databases;
     this.named = new NamedLoads(local, this, host.writeLock, entropy);
   }
 
@@ -37,7 +42,7 @@ export class FileLoads {
     if (cluster.role !== "leader") return { type: "refused", reason: "no-leader" };
     const end = await (database === undefined ? this.upload(body, caller) : this.named.load(database, body, caller));
     if (end.type === "installed") metrics.store.num_loads++;
-    if (end.type === "installed" && database !== undefined) this.databases?.replaced(database);
+    if (end.type === "installed" && database !== undefined) this.databases.replaced(database);
     return end;
   }
 
@@ -52,8 +57,8 @@ export class FileLoads {
   }
 
   async #replaceAll(held: HeldUpload): Promise<UploadOutcome> {
-    if (!held.hasDatabases) return held.install().finally(() => this.databases?.replaced());
-    const databases = present(this.databases, "the node has all its parts");
+    const { databases } = this;
+    if (!held.hasDatabases) return held.install().finally(() => databases.replaced());
     const refusal = await databases.use();
     if (refusal !== null) {
       held.drop();

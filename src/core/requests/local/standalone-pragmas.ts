@@ -44,7 +44,7 @@ interface Migration {
 }
 
 /** The part of the cluster's settings that holds these PRAGMAs. */
-interface ForeignKeysOffSettings {
+export interface ForeignKeysOffSettings {
   readonly foreignKeysOff: ForeignKeysOff | null;
   shareForeignKeysOff(current: () => ForeignKeysOff | null): Promise<void>;
 }
@@ -96,13 +96,18 @@ export class StandalonePragmas {
   #term = 0;
   /** Unix time until which `#migrations` may be incomplete, because it overflowed. */
   #doubtUntilMs = 0;
-  /** Set once the node is fully constructed. */
-  settings: ForeignKeysOffSettings | null = null;
+  readonly settings: () => ForeignKeysOffSettings;
 
-  constructor(host: Pick<RequestContext, "cluster">, clock: Clock, log: Logger) {
+  constructor(
+    host: Pick<RequestContext, "cluster">,
+    clock: Clock,
+    log: Logger,
+    settings: () => ForeignKeysOffSettings,
+  ) {
     this.#host = host;
     this.#clock = clock;
     this.#log = log;
+    this.settings = settings;
   }
 
   /** Logs the PRAGMAs of a request that have no effect. */
@@ -136,7 +141,7 @@ export class StandalonePragmas {
       else if (without(pending.senders, sender).length > 0) pending.senders = without(pending.senders, sender);
       else if (pending.phase === "used") pending.untilMs = 0;
       else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
-      return this.settings?.shareForeignKeysOff(() => this.#shared()).then(() => work) ?? work;
+      return this.#share().then(() => work);
     }
     const earlierForeignKeys = this.#earlierForeignKeys(sender, pending);
     if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierForeignKeys);
@@ -150,7 +155,7 @@ export class StandalonePragmas {
   /** Forgets the PRAGMA of a database that was dropped or renamed, so that the next one with this name does not inherit it. */
   vacated(name: string): void {
     if (this.#host.cluster.role !== "leader" || !this.#migrations.delete(shortHash(name))) return;
-    void this.settings?.shareForeignKeysOff(() => this.#shared());
+    void this.#share();
   }
 
   #earlierForeignKeys(sender: string, pending: Migration | null): EarlierForeignKeys | null {
@@ -175,7 +180,7 @@ export class StandalonePragmas {
     if (tableChange === "create" && pending.senders !== null) pending.doubters = without(pending.doubters, sender);
     if (pending.isCopying && pending.phase === "contested" && earlierForeignKeys === null)
       pending.untilMs += foreignKeysOffMs;
-    if (stateOf(pending) !== former) void this.settings?.shareForeignKeysOff(() => this.#shared());
+    if (stateOf(pending) !== former) void this.#share();
   }
 
   #turnOff(key: string, sender: string, pending: Migration | null): void {
@@ -187,6 +192,10 @@ export class StandalonePragmas {
     const doubters = without(pending?.doubters ?? null, sender);
     if (pending === null && this.#migrations.size >= databasesMax) this.#doubtUntilMs = untilMs;
     else this.#migrations.set(key, { senders, doubters, untilMs, isCopying, phase: "sent" });
+  }
+
+  #share(): Promise<void> {
+    return this.settings().shareForeignKeysOff(() => this.#shared());
   }
 
   #shared(): ForeignKeysOff | null {
@@ -204,7 +213,7 @@ export class StandalonePragmas {
   }
 
   #inherit(): void {
-    const { databases, untilMs, states }: ForeignKeysOff = this.settings?.foreignKeysOff ?? {
+    const { databases, untilMs, states }: ForeignKeysOff = this.settings().foreignKeysOff ?? {
       databases: [],
       untilMs: 0,
     };

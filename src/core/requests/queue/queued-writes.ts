@@ -73,6 +73,11 @@ class Lane extends Usage {
   }
 }
 
+interface QueueWriter extends Pick<BatchWriter, "write"> {
+  /** Names the sender of a failed write. */
+  userOf(caller: Caller): string | null | Promise<string | null>;
+}
+
 type QueuePorts = Pick<RuntimePorts, "clock" | "timers">;
 type QueueMetrics = Pick<Metrics, "http" | "queue">;
 
@@ -97,8 +102,6 @@ const closedReply = textReply(unavailable("queue is closed"), 500);
  * Databases don't wait for each other's batches. A full queue applies backpressure by making clients wait.
  */
 export class QueuedWrites {
-  /** Names the sender of a failed write. Replaced once the node knows its users. */
-  userOf: (caller: Caller) => string | null | Promise<string | null> = () => null;
   readonly #batchRequestsMax: number;
   readonly #itemsMax: number;
   readonly #bodyBytesMax: number;
@@ -108,7 +111,7 @@ export class QueuedWrites {
   readonly #log: Logger;
   /** Aborted once the queue is closed and has either drained or timed out. */
   readonly #stop = new AbortController();
-  #writer: Pick<BatchWriter, "write"> | null = null;
+  #writer: QueueWriter | null = null;
   readonly #lanes = new Map<string | undefined, Lane>();
   /** Lanes with writes that wait for space, in round-robin order. */
   readonly #crowded = new Set<Lane>();
@@ -143,7 +146,7 @@ export class QueuedWrites {
   }
 
   /** Starts writing. Until then, writes only accumulate. */
-  open(writer: Pick<BatchWriter, "write">): void {
+  open(writer: QueueWriter): void {
     this.#writer = writer;
     this.#continueAll();
   }
@@ -397,7 +400,7 @@ export class QueuedWrites {
     const [message, positions] = first;
     const others = this.#unloggedFailures === 1 ? "" : `, and ${this.#unloggedFailures - 1} others failed`;
     const item = taken[positions[0] ?? 0];
-    void andThen(item === undefined ? null : this.userOf(item.write.caller), (user) => {
+    void andThen(item === undefined ? null : (this.#writer?.userOf(item.write.caller) ?? null), (user) => {
       const fields = logFields({ user, db: item?.write.database });
       this.#log.log("queue", `queued write ${item?.sequenceNumber} failed:${fields} ${logPhrase(message)}${others}`);
     });

@@ -72,27 +72,32 @@ function addProcessGauges(registry: Registry, system: Process, startedMs: number
   );
 }
 
+interface MeasuredNode {
+  /** Returns null until the store is open. */
+  host(): NodeHost | null;
+  /** Adds the counts of the serving threads to the metrics, if there are any. */
+  collect(): Promise<void> | undefined;
+}
+
 /** Counters and gauges of one run of a node, and their push to a collector. */
 export class Monitoring {
   readonly metrics: Metrics = createMetrics();
   readonly registry = new Registry();
   readonly certificates: CertificateExpiry;
-  /** Adds the counts of other threads to the metrics. */
-  collect: () => Promise<void> = () => Promise.resolve();
   readonly #ports: RuntimePorts;
-  readonly #host: () => NodeHost | null;
+  readonly #node: MeasuredNode;
   readonly #push: OtlpPush | null;
 
-  /** `startedMs` is Unix time. `host` returns null until the store is open. */
-  constructor(ports: RuntimePorts, config: Config, log: Logger, startedMs: number, host: () => NodeHost | null) {
+  /** `startedMs` is Unix time. */
+  constructor(ports: RuntimePorts, config: Config, log: Logger, startedMs: number, node: MeasuredNode) {
     const { metrics, registry } = this;
     const { otlp } = config;
     this.#ports = ports;
-    this.#host = host;
+    this.#node = node;
     this.certificates = new CertificateExpiry(registry, ports, log);
     addProcessGauges(registry, ports.process, startedMs);
     registry.gauge("quolite_clock_seconds", "The node's clock, in Unix time", () => ports.clock.nowMs() / 1000);
-    addNodeGauges(registry, metrics, host, raftSettings(config, config.nodeId).tickMs);
+    addNodeGauges(registry, metrics, node.host, raftSettings(config, config.nodeId).tickMs);
     const measure = (): Promise<void> => this.measure();
     this.#push =
       otlp === null ? null : new OtlpPush({ config: otlp, ports, log, metrics, registry, startedMs, measure });
@@ -104,8 +109,8 @@ export class Monitoring {
   }
 
   async measure(): Promise<void> {
-    await this.collect();
-    const host = this.#host();
+    await this.#node.collect();
+    const host = this.#node.host();
     if (host === null) return;
     const { accepted, refused } = host.network.stats;
     this.metrics.mux.num_connections_handled = accepted;

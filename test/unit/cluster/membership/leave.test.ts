@@ -3,11 +3,10 @@ import { nodeId, term } from "../../../../src/core/base/mod.ts";
 import { GracefulLeave } from "../../../../src/core/cluster/membership/leave.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
 import { NoNetwork } from "../../../../src/core/peers/transport/mod.ts";
-import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
-import { LocalOperations } from "../../../../src/core/requests/local/mod.ts";
 import { configOf } from "../../../support/config-fixture.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
-import { HostDouble, transactionLimits } from "../../requests/local/host-double.ts";
+import { HostDouble } from "../../requests/local/host-double.ts";
+import { localOperationsOf } from "../../requests/local/local-operations-of.ts";
 
 test("a stopping leader transfers leadership even while an abandoned transaction holds the write lock", async () => {
   const [id, other] = [nodeId("a"), nodeId("b")];
@@ -18,14 +17,7 @@ test("a stopping leader transfers leadership even while an abandoned transaction
   host.writeLock.acquire(() => undefined);
   const harness = new Loopback();
   const { clock, timers } = harness;
-  const local = new LocalOperations(
-    host,
-    new AutomaticKeys(host, clock),
-    { clock, timers, entropy: { fill: () => undefined } },
-    transactionLimits,
-    () => null,
-    () => undefined,
-  );
+  const local = localOperationsOf(host, { clock, timers, entropy: { fill: () => undefined } });
   const credentials = {
     authorizer: null,
     userOf: () => null,

@@ -23,7 +23,7 @@ function workOf(seq: number, ticket = "") {
   return { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions } as const;
 }
 
-function leader(state: MemberSupport["states"]["receipts"]) {
+function leader(state: MemberSupport["states"]["receipts"], provisional = state) {
   const recent = new RecentWrites(logIndex(0), clock);
   const host = {
     recent,
@@ -37,8 +37,8 @@ function leader(state: MemberSupport["states"]["receipts"]) {
     },
     historyAt: () => "0000000a",
   } as unknown as DeduplicationHost;
-  const keys = new AutomaticKeys(host, clock);
-  keys.members = { states: { receipts: state, "ticket-renewal": state, "provisional-tickets": state }, asking: null };
+  const states = { receipts: state, "ticket-renewal": state, "provisional-tickets": provisional };
+  const keys = new AutomaticKeys(host, clock, { states, asking: null }, () => false);
   /** Returns where the write's key goes, or that it is refused. */
   function send(seq = nowMs * 1000, ticket = ""): string {
     let outcome = "refused";
@@ -129,8 +129,7 @@ function offerOf(keys: AutomaticKeys): string {
 }
 
 test.each(["unknown", "not-all"] as const)('a new cluster offers an ordinary ticket while support is "%s"', (state) => {
-  const { keys } = leader("all");
-  keys.members = { states: { ...keys.members.states, "provisional-tickets": state }, asking: null };
+  const { keys } = leader("all", state);
   expect(offerOf(keys)).toBe(ticketAt(20));
 });
 
@@ -173,7 +172,7 @@ test.each([
     events.push("load");
     return installed.promise;
   };
-  const loads = new FileLoads(host, {} as never, keys, {} as never);
+  const loads = new FileLoads(host, {} as never, keys, {} as never, {} as never);
   const loaded = loads.afterWrites(install, { ...caller, onWait: () => events.push("wait") }, database);
   await settle();
   written.resolve({ type: "not-open" });

@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex } from "../../../../src/core/base/mod.ts";
-import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
-import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
 import type { Reply } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import { HostDouble, transactionLimits } from "./host-double.ts";
+import { HostDouble } from "./host-double.ts";
+import { localOperationsOf } from "./local-operations-of.ts";
 
 const caller = { isClosed: () => false, remoteAddress: "client" };
 
@@ -18,14 +17,7 @@ function begin() {
   };
   const clock = { nowMs: () => 0, monotonicMs: () => 0 };
   const ports = { clock, timers: { after, soon: () => {} }, entropy: { fill: () => {} } };
-  const local = new LocalOperations(
-    host,
-    new AutomaticKeys(host, ports.clock),
-    ports,
-    transactionLimits,
-    () => null,
-    () => {},
-  );
+  const local = localOperationsOf(host, ports);
   const requestOptions = {
     options: plainOptions,
     level: "linearizable",

@@ -69,7 +69,8 @@ export class Leader {
       },
     });
     const operations = {
-      revocations: null,
+      revocations: { watch: () => () => undefined },
+      timedOut: () => undefined,
       userOf: ({ authorization }: Caller) => authorization,
       statements: (work: StatementWork): Reply | Promise<Reply> => {
         this.commits.push(work);

@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
-import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
-import { HostDouble, transactionLimits } from "./host-double.ts";
+import { HostDouble } from "./host-double.ts";
+import { localOperationsOf } from "./local-operations-of.ts";
 
 test.each([
   { read: "a lone client's read", isLone: true, isWriting: false, counted: 0 },
@@ -15,14 +14,7 @@ test.each([
   host.shortReads.add = (_, answered) => answered(reply, isLone);
   const time = new VirtualTime();
   const ports = { clock: time, timers: time, entropy: { fill: () => {} } };
-  const local = new LocalOperations(
-    host,
-    new AutomaticKeys(host, ports.clock),
-    ports,
-    transactionLimits,
-    () => null,
-    () => {},
-  );
+  const local = localOperationsOf(host, ports);
   if (isWriting) host.cancelTokens.take();
   const before = host.cancelTokens.takenTotal;
   const requestOptions = { options: plainOptions, level: "weak", freshnessMs: 0, freshnessStrict: false } as const;

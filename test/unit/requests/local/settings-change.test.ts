@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../src/core/base/mod.ts";
-import { AutomaticKeys } from "../../../../src/core/requests/deduplication/mod.ts";
-import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
 import type { SettingsChange } from "../../../../src/core/storage/log/mod.ts";
-import { HostDouble, transactionLimits } from "./host-double.ts";
+import { HostDouble } from "./host-double.ts";
+import { localOperationsOf } from "./local-operations-of.ts";
 
 const nothing = (): undefined => undefined;
 const ports = {
@@ -16,14 +15,7 @@ const ports = {
 function changeUnderLock(change: SettingsChange) {
   const host = new HostDouble();
   const holder = host.writeLock.acquire(nothing);
-  const local = new LocalOperations(
-    host,
-    new AutomaticKeys(host, ports.clock),
-    ports,
-    transactionLimits,
-    () => null,
-    nothing,
-  );
+  const local = localOperationsOf(host, ports);
   return { host, holder, changed: local.cluster.changeSettings(change, term(3)) };
 }
 

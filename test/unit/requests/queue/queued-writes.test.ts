@@ -27,6 +27,7 @@ class Simulation extends Loopback {
     const logger = { log: (_module: string, line: string) => this.log.push(line) };
     this.queue = new QueuedWrites(configOf(flags), startedMs, this, this.metrics, logger);
     this.queue.open({
+      userOf: () => null,
       write: (batch, signal) => {
         this.batches.push(bodiesOf(batch));
         this.users.push(...batch.senders.map(({ authorization }) => authorization));

@@ -1,0 +1,144 @@
+import { loggedUserOf } from "../auth/mod.ts";
+import { dataPaths, present } from "../base/mod.ts";
+import {
+  markDamaged,
+  NodeHost,
+  type NodeHostOptions,
+  type NodeSizes,
+  nodeSizes,
+  recordRecovery,
+  settlePeers,
+} from "../cluster/host/mod.ts";
+import { StatementLog } from "../requests/audit/mod.ts";
+import { DirectReads } from "./handlers/mod.ts";
+import { IdleMemory } from "./idle-memory.ts";
+import { addGuestGauges } from "./monitoring/mod.ts";
+import { buildServices, type NodeServices } from "./node-services.ts";
+import type { Built, Listening, NodeBase, Opened, Prepared } from "./node-stages.ts";
+
+interface BuildInput {
+  readonly prepared: Prepared;
+  readonly listening: Listening;
+  readonly opened: Opened;
+  /** The value of `prepared.wasm`. */
+  readonly wasm: unknown;
+  /** Called once the host has recovered its log and accepts requests. */
+  hostOpened(): void;
+}
+
+/** Starts the host, and builds the services around it. It never waits, so the host's first event finds all of them. */
+export function build(base: NodeBase, input: BuildInput): Built {
+  const { ports, config, log, life, threads } = base;
+  const { credentials, joinAddresses, hasher } = input.prepared;
+  const { clients } = input.listening;
+  const sizes = sizesOf(base);
+  const host = startHost(base, input, sizes);
+  let direct: DirectReads | undefined;
+  const directReads = (): DirectReads => {
+    direct ??= new DirectReads(host, ports.timers, threads);
+    return direct;
+  };
+  const { services, guests } = buildServices({
+    host,
+    identity: input.opened.identity,
+    credentials,
+    joinAddresses,
+    config,
+    sizes,
+    service: base.service,
+    ports,
+    hasher,
+    log,
+    finished: () => servicesOf(base),
+    createGuests: (hub) => clients?.createGuests(hub, hasher) ?? null,
+    isRestoring: () => base.backups.isRestoring || host.hasLostCopy,
+    mayLackVolume: () => base.backups.mayLackVolume,
+    backedUp: () => base.service.backedUp(),
+    readDirectly: async (sql) => (threads === "onDemand" ? directReads().query(sql, []) : null),
+    memberUrlsChanged: () => clients?.threads?.sendMemberUrls(),
+    settingsChanged: () => clients?.threads?.settingsChanged(),
+    stopping: life.stopping,
+    closing: life.closing,
+  });
+  addGuestGauges(base.monitoring.registry, services.guests);
+  const built = { host, services, guests, directReads };
+  if (threads !== "callerThread") releaseIdleMemory(base, built, sizes);
+  return built;
+}
+
+const servicesOf = ({ stages }: NodeBase): NodeServices => present(stages.built, "the node is built").services;
+
+function sizesOf({ ports, config, sizes, threads }: NodeBase): NodeSizes {
+  const usual = nodeSizes(config, ports.files.space(config.dataDir).freeBytes);
+  // An application blocks on its embedded database anyway, so running its writes inline pays off sooner.
+  return sizes ?? (threads === "onDemand" ? { ...usual, leaseAfterWrites: 4 } : usual);
+}
+
+function startHost(base: NodeBase, { prepared, opened, wasm, hostOpened }: BuildInput, sizes: NodeSizes): NodeHost {
+  const { ports, config, log, life, monitoring } = base;
+  const { identity, extensionFiles } = opened;
+  const statementLog = new StatementLog({
+    members: () => host.cluster.configuration,
+    userOf: loggedUserOf(prepared.credentials),
+    timers: ports.timers,
+    log,
+  });
+  const host: NodeHost = new NodeHost(identity, {
+    ports,
+    config,
+    sizes,
+    log,
+    statementLog,
+    wasm,
+    extensionFiles,
+    network: prepared.network,
+    metrics: monitoring.metrics,
+    registry: monitoring.registry,
+    startedMonotonicMs: base.startedMonotonicMs,
+    threads: base.threads,
+    copyPauseMs: base.damagePolicy.copyPauseMs,
+    pieceWriter: () => servicesOf(base).local.loads.named,
+    requestsChecked: () => servicesOf(base).activity.check(),
+    peersForced: (index) => settlePeers(ports.files, config, identity, index),
+    replaced: life.restart,
+    opened: () => {
+      const recovery = { timeMs: ports.clock.nowMs(), clusterId: identity.clusterId };
+      if (identity.forced !== null)
+        recordRecovery(ports.files, config.dataDir, recovery, host.store.recovered.log.memberships);
+      hostOpened();
+    },
+    failed: (...failure) => hostFailed(base, ...failure),
+  });
+  return host;
+}
+
+function hostFailed(base: NodeBase, ...[reason, type, isDamage]: Parameters<NodeHostOptions["failed"]>): void {
+  const { ports, config, life } = base;
+  const message = type === "data-folder" ? `failed to open store: ${reason}` : reason;
+  if (!isDamage || !base.damagePolicy.copiesAgain || !markDamaged(ports.files, config)) {
+    life.fail({ type, message });
+    return;
+  }
+  base.say(message);
+  const plan = `it moves its damaged data to ${dataPaths.damagedDir(config.dataDir)} and copies the database again`;
+  life.fail({ type: "superseded", message: `this node has no vote, so it needs no repair: ${plan}`, isDamage });
+}
+
+function releaseIdleMemory(
+  { ports, config, life, threads }: NodeBase,
+  { host, guests }: Built,
+  sizes: NodeSizes,
+): void {
+  new IdleMemory(ports, {
+    intervalMs: sizes.idleCheckMs,
+    isEmbedded: threads === "onDemand",
+    isMemorySmall: config.memoryPlan.sizes.isSmall,
+    stopping: life.stopping,
+    isLeader: () => host.isOpen && host.cluster.role === "leader",
+    expireCaches: () => {
+      host.expireCaches();
+      guests?.expireCache();
+    },
+    dropCaches: () => host.dropCaches(),
+  });
+}

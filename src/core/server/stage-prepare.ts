@@ -1,0 +1,106 @@
+import { openClusterKeys, openCredentials } from "../auth/mod.ts";
+import { createHasher, done, failed, type Hasher, type Outcome } from "../base/mod.ts";
+import { createJoinAddresses } from "../cluster/discovery/mod.ts";
+import { apiUrlOf } from "../cluster/host/mod.ts";
+import type { HubConfig } from "../config/mod.ts";
+import { type Network, NoNetwork } from "../peers/transport/mod.ts";
+import { isMarkedSecured } from "./missing-key.ts";
+import type { NodeBase, PeerAccess, Prepared } from "./node-stages.ts";
+import { exposureWarning, type PeerSecurity, securePeers } from "./peer-security.ts";
+import { openHostOf } from "./stage-create.ts";
+
+/** Reads and checks what the configuration names: keys, certificates, users, and plans for backups. It opens no port. */
+export async function prepare(base: NodeBase): Promise<Outcome<Prepared>> {
+  const { ports, config, log, stages } = base;
+  const { process: system } = ports;
+  const wasm = system.loadWasm();
+  // An error is reported where the module is used.
+  wasm.catch(() => undefined);
+  const profiled = await base.profiles.start();
+  if (!profiled.ok) return profiled;
+  const backups = await base.backups.load(config);
+  if (!backups.ok) return backups;
+  const webhook = await base.webhook.load(config);
+  if (!webhook.ok) return webhook;
+  const hasher = await createHasher();
+  const peers = await (config.hub === null ? prepareMember(base, hasher) : prepareGuest(base, config.hub, hasher));
+  if (!peers.ok) return peers;
+  const usesDatabases = (): boolean => {
+    const host = openHostOf(stages);
+    return host === null || host.store.settings.current.databases === true;
+  };
+  const credentials = await openCredentials(ports, config, log, usesDatabases, peers.value.keys, (...use) =>
+    stages.built?.host.statementLog.refusedToken(...use),
+  );
+  if (!credentials.ok) return credentials;
+  const own = { id: config.nodeId, api_addr: apiUrlOf(config), addr: config.raftAdvertised.text };
+  const joinAddresses = await createJoinAddresses(config, own, { ...ports, log });
+  if (!joinAddresses.ok) return joinAddresses;
+  return done({ ...peers.value, wasm, hasher, credentials: credentials.value, joinAddresses: joinAddresses.value });
+}
+
+async function prepareMember(base: NodeBase, hasher: Hasher): Promise<Outcome<PeerAccess>> {
+  const { ports, config, log, missingKey } = base;
+  const openedKeys = await openClusterKeys(ports, config, log);
+  if (!openedKeys.ok) return openedKeys;
+  const keys = openedKeys.value;
+  const warning = keys === null ? exposureWarning(config) : null;
+  if (warning !== null) base.say(warning);
+  if (keys === null && isMarkedSecured(ports.files, config)) missingKey.found();
+  if (missingKey.fatalError !== null) return failed(missingKey.fatalError);
+  const security = await securePeers(ports, config, keys, log);
+  if (!security.ok) return security;
+  return done({ network: await memberNetwork(base, hasher, security.value), keys, followHub: null });
+}
+
+async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecurity): Promise<Network> {
+  const { ports, config, log, stages } = base;
+  // An in-memory database never has peers.
+  if (base.threads === "callerThread") return new NoNetwork();
+  const { createNetwork } = await import("./network.ts");
+  const network = createNetwork(ports, config, hasher, security, {
+    identity: () => stages.opened?.identity ?? null,
+    clusterId: () => stages.built?.host.clusterId ?? null,
+    events: {
+      raft: (message, batch) => stages.built?.host.receive(message, batch),
+      called: (name, call) =>
+        stages.built?.services.peers.called(name, call) ??
+        Promise.resolve({ type: "failed", error: { type: "not-open" } }),
+      memberStopped: (id) => {
+        stages.built?.host.peerGone(id);
+        stages.built?.services.local.transactions.memberStopped(id);
+      },
+      arriving: (id) => stages.built?.host.peerSending(id),
+      tunnelClosed: (id) => stages.built?.host.peerGone(id),
+      log: (text) => log.log("mux", text),
+    },
+  });
+  const { certificates } = base.monitoring;
+  if (security.tls !== null) certificates.use("node", security.tls);
+  security.watch((renewed) => {
+    network.secure(renewed);
+    certificates.use("node", renewed);
+  });
+  return network;
+}
+
+async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Promise<Outcome<PeerAccess>> {
+  const { ports, log, life } = base;
+  const { HubFollower, HubNetwork, readHubAccess } = await import("../cluster/guest/mod.ts");
+  const access = readHubAccess(ports.files, hub);
+  if (!access.ok) return access;
+  const network = new HubNetwork(ports.entropy);
+  const followHub: PeerAccess["followHub"] = (host, { ownerId }) =>
+    new HubFollower(host, {
+      hub,
+      access: access.value,
+      ownerId,
+      network,
+      ports: { ...ports, hasher },
+      log,
+      waitsForHub: base.threads === "onDemand" && !host.hasLostCopy,
+      stopping: life.stopping,
+      failed: life.breakOff,
+    });
+  return done({ network, keys: null, followHub });
+}

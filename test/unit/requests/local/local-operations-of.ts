@@ -1,0 +1,27 @@
+import type { RuntimePorts } from "../../../../src/core/ports/mod.ts";
+import { AutomaticKeys } from "../../../../src/core/requests/deduplication/automatic-keys.ts";
+import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
+import { type HostDouble, transactionLimits } from "./host-double.ts";
+
+const nothing = (): void => undefined;
+
+/** Returns the operations of a node without users or named databases, whose members all run this release. */
+export function localOperationsOf(
+  host: HostDouble,
+  ports: Pick<RuntimePorts, "clock" | "timers" | "entropy">,
+): LocalOperations {
+  const states = { receipts: "all", "ticket-renewal": "all", "provisional-tickets": "all" } as const;
+  return new LocalOperations({
+    host,
+    keys: new AutomaticKeys(host, ports.clock, { states, asking: null }, () => false),
+    ports,
+    limits: transactionLimits,
+    log: { log: nothing },
+    userOf: () => null,
+    revocations: { watch: () => nothing },
+    databases: { use: async () => null, sweep: nothing, replaced: nothing },
+    settings: () => ({ foreignKeysOff: null, shareForeignKeysOff: async () => undefined }),
+    backedUp: nothing,
+    timedOut: nothing,
+  });
+}
