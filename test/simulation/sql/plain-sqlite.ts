@@ -7,6 +7,8 @@ export const sqlite = await sqlite3InitModule();
 // It would print each statement that fails.
 sqlite.config.warn = () => undefined;
 const { capi } = sqlite;
+/** Offsets of `nDeferredCons` and `nDeferredImmCons` in the structure `sqlite3`. */
+const deferredCounterOffsets = [536, 544];
 
 /** Creates or replaces a file in the build's in-memory file system. */
 export function putFile(name: string, bytes: Uint8Array = new Uint8Array(0)): void {
@@ -35,14 +37,9 @@ export class PlainConnection implements Disposable {
     return capi.sqlite3_get_autocommit(this.db) === 0;
   }
 
+  /** A COMMIT also fails on negative counts, which `sqlite3_db_status` doesn't report. */
   get hasDeferredViolations(): boolean {
-    const { pstack, peek32 } = sqlite.wasm;
-    const top = pstack.pointer;
-    const counts = pstack.alloc(8);
-    capi.sqlite3_db_status(this.db, capi.SQLITE_DBSTATUS_DEFERRED_FKS, counts, counts + 4, 0);
-    const isViolated = peek32(counts) !== 0;
-    pstack.restore(top);
-    return isViolated;
+    return deferredCounterOffsets.some((offset) => sqlite.wasm.peek32(Number(this.db.pointer) + offset) !== 0);
   }
 
   /** Returns the database's file, with the changes of the open transaction. */

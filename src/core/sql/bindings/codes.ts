@@ -69,8 +69,6 @@ export const configPageCache = 7;
 /** `SQLITE_LIMIT_*`. */
 export const LimitId = { length: 0, sqlLength: 1, expressionDepth: 3, attached: 7 } as const;
 
-/** `SQLITE_DBSTATUS_DEFERRED_FKS`. */
-export const statusDeferredForeignKeys = 10;
 /** `SQLITE_DBSTATUS_SCHEMA_USED` and `SQLITE_DBSTATUS_STMT_USED`. */
 export const statusSchemaBytes = 2;
 export const statusStatementBytes = 3;

@@ -19,7 +19,6 @@ export {
   statusAllocations,
   statusAutoIndexRows,
   statusCacheBytes,
-  statusDeferredForeignKeys,
   statusMemoryBytes,
   statusPreparations,
   statusRuns,

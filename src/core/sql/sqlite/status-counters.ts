@@ -4,7 +4,6 @@ import {
   stackBytes,
   statusAllocations,
   statusCacheBytes,
-  statusDeferredForeignKeys,
   statusMemoryBytes,
   statusSchemaBytes,
   statusStatementBytes,
@@ -16,6 +15,8 @@ import type { InstanceState } from "./instance-state.ts";
 const allocationHeaderBytes = 16;
 /** Measuring walks the schema and all statements, so it is only repeated after this many new statements. */
 const unmeasuredStatementsMax = 8;
+/** The bytes of `nDeferredCons` and `nDeferredImmCons` in the private structure `sqlite3`. The tests fail if a new SQLite moves them. */
+const deferredCounters = { from: 536, to: 552 } as const;
 
 function counterOf({ heap, outPointer: out }: InstanceState, database: number, counter: number): number {
   const code = heap.exports.sqlite3_db_status(database, counter, out, out + 4, 0);
@@ -23,8 +24,15 @@ function counterOf({ heap, outPointer: out }: InstanceState, database: number, c
   return heap.word(out);
 }
 
-export const hasDeferredViolations = (instance: InstanceState, database: number): boolean =>
-  counterOf(instance, database, statusDeferredForeignKeys) !== 0;
+/**
+ * A COMMIT also fails on a negative count, which arises when a transaction resolves violations that it has not caused.
+ * `SQLITE_DBSTATUS_DEFERRED_FKS` reports only positive counts, so this reads the counters themselves.
+ */
+export function hasDeferredViolations({ heap }: InstanceState, database: number): boolean {
+  for (let at = deferredCounters.from; at < deferredCounters.to; at += 4)
+    if (heap.word(database + at) !== 0) return true;
+  return false;
+}
 
 /** Reads SQLite's memory counters without resetting their peaks. */
 export function memoryUse(instance: InstanceState, database: number): MemoryUse {

@@ -295,6 +295,13 @@ describe("requests that can't join a group commit", () => {
       expect(made.writer.inTransaction).toBe(false);
     });
 
+    test("a transaction that adopts an older orphan leaves the group commit, where it would hide another request's violation", () => {
+      const made = database(true, ...schema, "PRAGMA foreign_keys=OFF", "INSERT INTO c VALUES(1)");
+      const adoption = ["INSERT INTO c VALUES(1)", "INSERT INTO p VALUES(1)"];
+      expect(made.inGroup("execute", adoption, { transaction: true })).toBe("alone, touched");
+      expect(made.execute(adoption, { transaction: true })).toBe(failed(violation));
+    });
+
     test("with foreign keys off, a write that would violate a deferred key stays in the group commit", () => {
       const made = database(false, ...schema);
       expect(made.inGroup("execute", ["INSERT INTO c VALUES(1)"])).toContain("rows_affected");

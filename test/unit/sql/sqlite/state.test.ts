@@ -188,6 +188,27 @@ describe("change counters", () => {
   });
 });
 
+// The parent resolves more violations than the transaction has caused, which makes SQLite's counter negative.
+test.each([
+  ["a deferred key", "DEFERRABLE INITIALLY DEFERRED", ""],
+  ["PRAGMA defer_foreign_keys", "", "PRAGMA defer_foreign_keys=ON;"],
+])(
+  "hasDeferredViolations is true if the adoption of older orphans would fail the COMMIT, with %s",
+  (_, key, pragma) => {
+    const schema = `CREATE TABLE p(a PRIMARY KEY); CREATE TABLE c(a REFERENCES p ${key})`;
+    const { writer } = database(sqlite, `${schema}; INSERT INTO c VALUES(1)`);
+    writer.setForeignKeys(true);
+    rows(writer, `BEGIN; ${pragma} INSERT INTO c VALUES(1)`);
+    expect(writer.hasDeferredViolations).toBe(true);
+    rows(writer, "INSERT INTO p VALUES(1)");
+    expect(refusal(writer, "COMMIT").message).toBe("FOREIGN KEY constraint failed");
+    expect(writer.hasDeferredViolations).toBe(true);
+    rows(writer, "INSERT INTO c VALUES(2)");
+    expect(writer.hasDeferredViolations).toBe(false);
+    rows(writer, "COMMIT");
+  },
+);
+
 test("hasDeferredViolations is true exactly while a deferred foreign key would fail the COMMIT", () => {
   const { writer } = database(
     sqlite,
