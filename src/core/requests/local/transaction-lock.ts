@@ -59,7 +59,7 @@ export class TransactionLock {
   #purpose: LockPurpose = "writing";
   /** Monotonic time at which the first lock was granted, or null. */
   #grantedMs: number | null = null;
-  /** True from the loss of the client's node until the next request. */
+  /** True from the loss of the client's node until the next request, or until the lock is released. */
   #isClientNodeLost = false;
   /** Fails the pending wait. Null if there is none. */
   #failWait: ((error: Failure) => void) | null = null;
@@ -150,6 +150,7 @@ export class TransactionLock {
     if (this.#grantedMs !== null)
       host.metrics.transactions.lock_duration_ms += Math.round(host.nowMs() - this.#grantedMs);
     this.#grantedMs = null;
+    this.#isClientNodeLost = false;
     for (const { lockRequest } of this.#locks.splice(0)) lockRequest?.leave();
   }
 

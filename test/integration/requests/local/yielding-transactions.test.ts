@@ -1,5 +1,6 @@
 /** Tests the transactions behind Drizzle's `behavior: "deferred"`, which hold the write lock unless they only read for long. */
 import { describe, expect, onTestFinished, test } from "vitest";
+import { nodeId } from "../../../../src/core/base/mod.ts";
 import { Pool } from "../../../../src/core/client/adapters/connections.ts";
 import { beginSql, encodeExecution } from "../../../../src/core/client/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
@@ -72,6 +73,24 @@ test("a yielding transaction begins without its speculative write lock if it can
   const begun = leader.send(beginSql.yielding);
   await pass(leader, 8_000);
   expect(await begun).toMatch(/^1\./);
+});
+
+test("a transaction that has yielded the lock while its client's node was lost can wait for it like any other", async () => {
+  const leader = new Leader();
+  const members = [{ id: nodeId("n1"), address: "n1:4002", voter: true }];
+  Object.assign(leader.host.cluster, { configuration: { members } });
+  const baton = await leader.send(beginSql.yielding, null, { ...caller, remoteAddress: "n1:4002" });
+  leader.transactions.memberStopped(nodeId("n1"));
+  const write = waitingWrite(leader);
+  await pass(leader, 6_000);
+  expect(write.isWaiting).toBe(false);
+  const { answer } = leader;
+  leader.answer = (order) => (order.type === "run" ? { type: "lock" } : answer(order));
+  const reply = leader.send("DELETE FROM t", baton);
+  await pass(leader, 500);
+  write.leave();
+  expect(await reply).not.toContain("TRANSACTION_TIMEOUT");
+  expect(leader.host.writeLock.isTaken).toBe(true);
 });
 
 test("a read-only user's yielding transaction doesn't take the write lock speculatively", async () => {
