@@ -309,7 +309,11 @@ export const table: Readonly<Record<string, Module>> = {
       "service",
     ],
   },
-  "cluster/copy": { modules: ["base"], types: ["ports", "cluster/replication"] },
+  "cluster/identity": { modules: ["base", "ports", "consensus/raft", "cluster/replication"], types: ["config"] },
+  "cluster/copy": {
+    modules: ["base", "ports", "consensus/raft", "storage/work", "cluster/identity"],
+    types: ["config", "consensus/node", "peers/transport", "storage/files", "storage/threads", "cluster/replication"],
+  },
   "cluster/host": {
     modules: [
       "cluster/copy",
@@ -326,6 +330,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cluster/replication",
     ],
     types: [
+      "cluster/identity",
       "storage/log",
       "config",
       "metrics",
@@ -343,6 +348,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cluster/membership": {
     modules: [
+      "cluster/identity",
       "base",
       "ports",
       "consensus/raft",
@@ -469,6 +475,7 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/statistics",
     ],
     types: [
+      "cluster/identity",
       "requests/deduplication",
       "auth",
       "storage/work",
@@ -514,6 +521,8 @@ export const table: Readonly<Record<string, Module>> = {
   },
   server: {
     modules: [
+      "cluster/identity",
+      "cluster/copy",
       "requests/deduplication",
       "requests/audit",
       "sql/request",
@@ -623,7 +632,15 @@ export const table: Readonly<Record<string, Module>> = {
   "cli/connection": { modules: ["base", "ports", "config", "auth"] },
   "cli/bench": { modules: ["base", "ports", "config", "client/protocol", "cli/connection"] },
   "cli/inspect": {
-    modules: ["base", "ports", "config", "storage/background", "cluster/replication", "cluster/host"],
+    modules: [
+      "cluster/identity",
+      "base",
+      "ports",
+      "config",
+      "storage/background",
+      "cluster/replication",
+      "cluster/host",
+    ],
     types: ["consensus/raft"],
   },
   "cli/manual": { modules: ["base", "config"] },

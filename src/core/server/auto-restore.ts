@@ -155,7 +155,7 @@ export class AutoRestore {
 }
 
 /** Returns whether the data directory has never held any data. */
-export const isNewNode = (host: NodeHost): boolean => host.store.history.isEmpty && !host.hasDiscardedData;
+export const isNewNode = (host: NodeHost): boolean => host.store.history.isEmpty && host.copy.mayRestore;
 
 function restoredNode(
   host: NodeHost,

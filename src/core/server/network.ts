@@ -1,5 +1,5 @@
 import { done, failed, type Hasher, type Outcome } from "../base/mod.ts";
-import type { Identity } from "../cluster/host/mod.ts";
+import type { Identity } from "../cluster/identity/mod.ts";
 import type { Address, Config } from "../config/mod.ts";
 import { type Network, type NetworkEvents, PeerNetwork } from "../peers/transport/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";

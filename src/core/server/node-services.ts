@@ -1,7 +1,8 @@
 import { type NodeCredentials, Revocations } from "../auth/mod.ts";
 import type { Hasher } from "../base/mod.ts";
 import type { JoinAddresses } from "../cluster/discovery/mod.ts";
-import { type Identity, type NodeHost, type NodeSizes, raftSettings } from "../cluster/host/mod.ts";
+import { type NodeHost, type NodeSizes, raftSettings } from "../cluster/host/mod.ts";
+import type { Identity } from "../cluster/identity/mod.ts";
 import {
   AbilityFile,
   CommonAbility,

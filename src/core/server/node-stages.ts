@@ -2,8 +2,10 @@
 import type { App } from "../api/routes/mod.ts";
 import type { ClusterKeys, NodeCredentials } from "../auth/mod.ts";
 import type { Hasher } from "../base/mod.ts";
+import type { DamagePolicy } from "../cluster/copy/mod.ts";
 import type { JoinAddresses } from "../cluster/discovery/mod.ts";
-import type { Identity, NodeHost, NodeSizes, NodeThreads } from "../cluster/host/mod.ts";
+import type { NodeHost, NodeSizes, NodeThreads } from "../cluster/host/mod.ts";
+import type { Identity } from "../cluster/identity/mod.ts";
 import type { Formation, FormationOutcome } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Network } from "../peers/transport/mod.ts";
@@ -34,13 +36,6 @@ export interface NodeServerOptions {
   readonly damagePolicy?: DamagePolicy;
 }
 
-export interface DamagePolicy {
-  /** Whether damage ends the run as `superseded`, so that the next one copies the database again. */
-  readonly copiesAgain: boolean;
-  /** See `NodeHostOptions.copyPauseMs`. */
-  readonly copyPauseMs: number;
-}
-
 /**
  * Cause of a failure.
  * - `configuration`: a file that the configuration names is missing or invalid.
@@ -57,7 +52,8 @@ type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" |
 export interface NodeFailure {
   readonly type: NodeFailureType;
   readonly message: string;
-  readonly isDamage?: true;
+  /** See `HostFailure.damage`. */
+  readonly damage?: string;
 }
 
 /** How the parts of a node learn that it ends, and how they end it. */

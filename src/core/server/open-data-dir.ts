@@ -1,5 +1,6 @@
 import { dataPaths, done, failed, fileNameError, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
-import { clearDamage, foreignDirError, type Identity, openIdentity } from "../cluster/host/mod.ts";
+import { prepareCopy } from "../cluster/copy/mod.ts";
+import { foreignDirError, type Identity } from "../cluster/identity/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, lockDataDir, type RuntimePorts } from "../ports/mod.ts";
 import { dirError, lockError } from "./error-hints.ts";
@@ -33,9 +34,7 @@ export async function openDataDir(
     const lock = await lockDataDir(files, system, dataDir);
     if (!lock.ok) return refuse(`${dataDir}: ${lockError(lock.error)}`);
     unlock = lock.value;
-    const damage = clearDamage(files, config);
-    if (damage !== null) return refuse(damage);
-    const identity = openIdentity({ files, entropy, hasher }, config);
+    const identity = prepareCopy({ files, entropy, hasher }, config);
     if (!identity.ok) return refuse(identity.error);
     const { isNew, notices } = identity.value;
     const state = isNew ? "no node state, so this node is new" : "state of a node";

@@ -1,22 +1,7 @@
 import { done } from "../base/mod.ts";
+import { type DamagePolicy, firstDamagePolicy, nextDamagePolicy } from "../cluster/copy/mod.ts";
 import { type NodeExit, NodeServer } from "./node-server.ts";
-import type { DamagePolicy, NodeServerOptions } from "./node-stages.ts";
-
-/** Pauses before further copies for a disk that keeps failing. They start over once a copy has lasted for a day. */
-const copyPauseMs = { first: 2_000, max: 6 * 3_600_000, resetAfter: 24 * 3_600_000 } as const;
-
-interface EndedRun {
-  readonly isDamage: boolean;
-  readonly hasLostCopy: boolean;
-  readonly durationMs: number;
-}
-
-export function nextDamagePolicy({ copyPauseMs: lastMs }: DamagePolicy, run: EndedRun): DamagePolicy {
-  // The run after damage has an empty directory. If that is damaged too, emptying it again can't help.
-  const copiesAgain = !run.isDamage;
-  if (run.hasLostCopy) return { copiesAgain, copyPauseMs: Math.min(4 * lastMs || copyPauseMs.first, copyPauseMs.max) };
-  return { copiesAgain, copyPauseMs: run.durationMs < copyPauseMs.resetAfter ? lastMs : 0 };
-}
+import type { NodeServerOptions } from "./node-stages.ts";
 
 /** Runs a node, and starts it again whenever its data has been superseded. */
 export class RestartingNode {
@@ -24,7 +9,7 @@ export class RestartingNode {
   readonly started: Promise<NodeExit>;
   /** Settles once the last run has ended. */
   readonly ended: Promise<NodeExit>;
-  #damagePolicy: DamagePolicy = { copiesAgain: true, copyPauseMs: 0 };
+  #damagePolicy: DamagePolicy = firstDamagePolicy;
   #newest: NodeServer;
   #current: NodeServer;
   /** Settles when the next run serves requests, or when there will be none. */
@@ -79,7 +64,7 @@ export class RestartingNode {
         return hasFailedToStart ? started : end;
       }
       const durationMs = clock.monotonicMs() - startedMs;
-      const run = { isDamage: end.error.isDamage === true, hasLostCopy: node.hasLostCopy, durationMs };
+      const run = { isDamage: end.error.damage !== undefined, hasLostCopy: node.hasLostCopy, durationMs };
       this.#damagePolicy = nextDamagePolicy(this.#damagePolicy, run);
       this.#newest = new NodeServer({ ...options, damagePolicy: this.#damagePolicy });
     }

@@ -1,14 +1,7 @@
 import { loggedUserOf } from "../auth/mod.ts";
-import { dataPaths, present } from "../base/mod.ts";
-import {
-  markDamaged,
-  NodeHost,
-  type NodeHostOptions,
-  type NodeSizes,
-  nodeSizes,
-  recordRecovery,
-  settlePeers,
-} from "../cluster/host/mod.ts";
+import { present } from "../base/mod.ts";
+import { NodeHost, type NodeSizes, nodeSizes, recordRecovery } from "../cluster/host/mod.ts";
+import { settlePeers } from "../cluster/identity/mod.ts";
 import { StatementLog } from "../requests/audit/mod.ts";
 import { DirectReads } from "./handlers/mod.ts";
 import { IdleMemory } from "./idle-memory.ts";
@@ -51,7 +44,7 @@ export function build(base: NodeBase, input: BuildInput): Built {
     log,
     finished: () => servicesOf(base),
     createGuests: (hub) => clients?.createGuests(hub, hasher) ?? null,
-    isRestoring: () => base.backups.isRestoring || host.hasLostCopy,
+    isRestoring: () => base.backups.isRestoring || host.copy.isLost,
     mayLackVolume: () => base.backups.mayLackVolume,
     backedUp: () => base.service.backedUp(),
     readDirectly: async (sql) => (threads === "onDemand" ? directReads().query(sql, []) : null),
@@ -96,7 +89,7 @@ function startHost(base: NodeBase, { prepared, opened, wasm, hostOpened }: Build
     registry: monitoring.registry,
     startedMonotonicMs: base.startedMonotonicMs,
     threads: base.threads,
-    copyPauseMs: base.damagePolicy.copyPauseMs,
+    damagePolicy: base.damagePolicy,
     pieceWriter: () => servicesOf(base).local.loads.named,
     requestsChecked: () => servicesOf(base).activity.check(),
     peersForced: (index) => settlePeers(ports.files, config, identity, index),
@@ -107,21 +100,12 @@ function startHost(base: NodeBase, { prepared, opened, wasm, hostOpened }: Build
         recordRecovery(ports.files, config.dataDir, recovery, host.store.recovered.log.memberships);
       hostOpened();
     },
-    failed: (...failure) => hostFailed(base, ...failure),
+    failed: (failure) => {
+      if (failure.damage !== undefined) base.say(failure.damage);
+      life.fail(failure);
+    },
   });
   return host;
-}
-
-function hostFailed(base: NodeBase, ...[reason, type, isDamage]: Parameters<NodeHostOptions["failed"]>): void {
-  const { ports, config, life } = base;
-  const message = type === "data-folder" ? `failed to open store: ${reason}` : reason;
-  if (!isDamage || !base.damagePolicy.copiesAgain || !markDamaged(ports.files, config)) {
-    life.fail({ type, message });
-    return;
-  }
-  base.say(message);
-  const plan = `it moves its damaged data to ${dataPaths.damagedDir(config.dataDir)} and copies the database again`;
-  life.fail({ type: "superseded", message: `this node has no vote, so it needs no repair: ${plan}`, isDamage });
 }
 
 function releaseIdleMemory(

@@ -1,4 +1,5 @@
-import { type NodeHost, withKnownVoters } from "../cluster/host/mod.ts";
+import { stopOnDamage, withKnownVoters } from "../cluster/copy/mod.ts";
+import type { NodeHost } from "../cluster/host/mod.ts";
 import { QueuedWrites } from "../requests/queue/mod.ts";
 import { Backups } from "./backups.ts";
 import { CallerThreads } from "./caller-threads.ts";
@@ -53,7 +54,7 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
     sizes,
     closedPorts,
     threads,
-    damagePolicy: options.damagePolicy ?? { copiesAgain: false, copyPauseMs: 0 },
+    damagePolicy: options.damagePolicy ?? stopOnDamage,
     life,
     stages,
     owned,

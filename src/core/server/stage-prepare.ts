@@ -98,7 +98,7 @@ async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Pro
       network,
       ports: { ...ports, hasher },
       log,
-      waitsForHub: base.threads === "onDemand" && !host.hasLostCopy,
+      waitsForHub: base.threads === "onDemand" && !host.copy.isLost,
       stopping: life.stopping,
       failed: life.breakOff,
     });

@@ -5,7 +5,7 @@ export const offlineMutants: readonly Mutant[] = [
   {
     name: "commit-mark-only-at-stop",
     about: "a node that crashes and restarts without a leader serves its last checkpoint, however old",
-    file: "src/core/cluster/host/local-copy.ts",
+    file: "src/core/cluster/copy/copy-age.ts",
     from: "this.#ports.timers.after(saveAfterMs, () => this.#save());",
     to: "",
     where: three,

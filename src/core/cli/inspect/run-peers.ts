@@ -1,4 +1,4 @@
-import { memberObjects, type StoredIdentity } from "../../cluster/host/mod.ts";
+import { memberObjects, type StoredIdentity } from "../../cluster/identity/mod.ts";
 import { decodeConfiguration } from "../../cluster/replication/mod.ts";
 import { bool } from "../../config/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";

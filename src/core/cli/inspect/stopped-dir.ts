@@ -1,4 +1,4 @@
-import { readIdentity, type StoredIdentity } from "../../cluster/host/mod.ts";
+import { readIdentity, type StoredIdentity } from "../../cluster/identity/mod.ts";
 import { defaultDir, flagsText, type Options, type ParsedFlags, parseFlags } from "../../config/mod.ts";
 import { dirInUse, FileError, lockStoppedDir, type RuntimePorts } from "../../ports/mod.ts";
 

@@ -1,2 +1,4 @@
 /** cluster/copy: owns this node's copy of the database, and the copies that the node saves before it gives one up. */
-export { saveDatabase } from "./saved-copies.ts";
+export { CopyKeeper, type CopyStatus } from "./copy-keeper.ts";
+export { type DamagePolicy, firstDamagePolicy, nextDamagePolicy, stopOnDamage } from "./damage-policy.ts";
+export { prepareCopy, withKnownVoters } from "./startup.ts";

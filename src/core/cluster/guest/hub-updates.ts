@@ -4,8 +4,8 @@ import type { GuestPosition, HubUpdate } from "../../peers/wire/mod.ts";
 import type { NodeHost } from "../host/mod.ts";
 
 export function positionOf(host: NodeHost, isBusy: boolean): GuestPosition {
-  const { clusterId, cluster, node, store, isContradicted } = host;
-  const idleState = isContradicted ? "contradicted" : "ready";
+  const { clusterId, cluster, node, store, copy } = host;
+  const idleState = copy.needsReplacement ? "contradicted" : "ready";
   return {
     clusterId,
     currentTerm: cluster.term,

@@ -29,11 +29,14 @@ interface LifeCycleParts {
   startReaders(): void;
 }
 
-export interface LifeCycleEvents {
+/** It is `data-folder` if the node never accepted requests. */
+export type FailureType = "data-folder" | "internal" | "superseded";
+
+interface LifeCycleEvents {
   /** The node accepts requests. */
   opened(): void;
-  /** The node cannot continue, and must not be used afterwards. The type is `data-folder` if it never accepted requests. */
-  failed(reason: string, type: "data-folder" | "internal" | "superseded", isDamage: boolean): void;
+  /** The node cannot continue, and must not be used afterwards. */
+  failed(reason: string, type: FailureType, isDamage: boolean): void;
 }
 
 /** Opens, stops and fails a node. */

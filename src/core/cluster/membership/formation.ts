@@ -12,7 +12,7 @@ import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { randomInteger } from "../../ports/mod.ts";
 import type { ClusterOutcome } from "../../requests/local/mod.ts";
 import { registerMs } from "../discovery/mod.ts";
-import { type Founder, foundedClusterId } from "../host/mod.ts";
+import { type Founder, foundedClusterId } from "../identity/mod.ts";
 import { memberListError } from "../replication/mod.ts";
 import { type FormationPorts, type FormingNode, faultOf, JoinClient } from "./join-client.ts";
 import { voterIsOutbound } from "./join-decision.ts";

@@ -179,7 +179,7 @@ export class GuestFeed {
       leader: cluster.leader,
       term: cluster.term,
       commitIndex: node.commitIndex,
-      ageMs: Math.max(0, copy.ageMs ?? 0),
+      ageMs: Math.max(0, copy.age.ms ?? 0),
       redialSpreadMs: this.#context.guests() * admissionMs,
       isOtherHistory,
       news,

@@ -11,7 +11,8 @@ import {
   uncheckedTexts,
 } from "../../base/mod.ts";
 import { reported } from "../../base/streams/mod.ts";
-import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import type { Founder } from "../../cluster/identity/mod.ts";
 import type { hasAbility, Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type AppendEntries, type Configuration, isOtherDataDir, memberOf } from "../../consensus/raft/mod.ts";

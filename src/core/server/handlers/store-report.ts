@@ -86,7 +86,7 @@ function raftReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObjec
       ["ShutdownOnRemove", config.removeShutdown],
       ["LogLevel", config.raftLogLevel],
     ]),
-    copy_age_ms: host.copy.ageMs,
+    copy_age_ms: host.copy.age.ms,
     ...(host.copy.problem !== null && { copy_problem: host.copy.problem }),
     fsm_pending: 0,
     last_contact: lastContact(host),

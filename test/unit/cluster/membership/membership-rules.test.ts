@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { createHasher, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
-import { foundedClusterId } from "../../../../src/core/cluster/host/identity.ts";
+import { foundedClusterId } from "../../../../src/core/cluster/identity/identity.ts";
 import { Founders } from "../../../../src/core/cluster/membership/formation.ts";
 import { decideJoin, mayFollow } from "../../../../src/core/cluster/membership/join-decision.ts";
 import { findSilentMember } from "../../../../src/core/cluster/membership/reaper.ts";

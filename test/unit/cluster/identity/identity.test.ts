@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { createHasher, logIndex } from "../../../../src/core/base/mod.ts";
-import { type Identity, openIdentity, settlePeers } from "../../../../src/core/cluster/host/identity.ts";
+import { prepareCopy } from "../../../../src/core/cluster/copy/mod.ts";
+import { type Identity, settlePeers } from "../../../../src/core/cluster/identity/identity.ts";
 import type { Files } from "../../../../src/core/ports/mod.ts";
 import { configOf } from "../../../support/config-fixture.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
@@ -17,7 +18,7 @@ const hasher = await createHasher();
 let lastByte = 0;
 /** Returns different bytes each time. */
 const entropy = { fill: (into: Uint8Array) => into.fill(++lastByte) };
-const open = (files: Files, ...flags: string[]) => openIdentity({ files, entropy, hasher }, configOf(flags));
+const open = (files: Files, ...flags: string[]) => prepareCopy({ files, entropy, hasher }, configOf(flags));
 
 function opened(files: Files, ...flags: string[]): Identity {
   const identity = open(files, ...flags);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { logIndex, nodeId } from "../../../../src/core/base/mod.ts";
-import { LocalCopy } from "../../../../src/core/cluster/host/local-copy.ts";
+import { CopyAge } from "../../../../src/core/cluster/copy/copy-age.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { configuration } from "../../../../src/core/consensus/raft/mod.ts";
 import type { CommitMark } from "../../../../src/core/storage/files/mod.ts";
@@ -17,7 +17,7 @@ function copyOn(id: "hub" | "device") {
   const node = { commitIndex: logIndex(0), currentMs: 0 };
   const marks: CommitMark[] = [];
   const cluster = new ClusterState(nodeId(id), members.value);
-  const copy = new LocalCopy({ node, cluster, save: (mark) => marks.push(mark) }, { clock, timers: time });
+  const copy = new CopyAge({ node, cluster, saveMark: (mark) => marks.push(mark) }, { clock, timers: time });
   const commit = (index: number): void => {
     node.commitIndex = logIndex(index);
     copy.committed();
@@ -58,7 +58,7 @@ test.for([
 ] as const)("a copy that was current at %s has the age %s after a restart", ([currentAtMs, ageMs]) => {
   const { copy } = copyOn("device");
   copy.recovered({ index: logIndex(1), currentAtMs });
-  expect(copy.ageMs).toBe(ageMs);
+  expect(copy.ms).toBe(ageMs);
 });
 
 test("the age includes the machine's sleep, and a clock that is set back doesn't lower it", async () => {
@@ -66,7 +66,7 @@ test("the age includes the machine's sleep, and a clock that is set back doesn't
   commit(1);
   await time.pass(500);
   wall.offsetMs += 9_000;
-  expect(copy.ageMs).toBe(9_500);
+  expect(copy.ms).toBe(9_500);
   wall.offsetMs = 0;
-  expect(copy.ageMs).toBe(500);
+  expect(copy.ms).toBe(500);
 });

@@ -1,6 +1,5 @@
 import {
   damaged,
-  dataPaths,
   done,
   failed,
   type Hasher,
@@ -17,7 +16,6 @@ import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
 import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
 import { memberListError } from "../replication/mod.ts";
-import { discardSuperseded, isSuperseded } from "./survivor-copy.ts";
 
 /** An initial member of a cluster. */
 export interface Founder {
@@ -116,11 +114,19 @@ export interface Identity {
   readonly notices: readonly string[];
 }
 
-interface IdentityPorts {
+/**
+ * What no longer holds in the stored identity, because the node gives up its data: the `index` from which its members apply, or all that
+ * it says about the `cluster`.
+ */
+export type OutdatedPart = "none" | "index" | "cluster";
+
+export interface IdentityPorts {
   readonly files: Files;
   readonly entropy: Entropy;
   readonly hasher: Hasher;
 }
+
+export const identityPath = (dataDir: string): string => `${dataDir}/raft/node.json`;
 
 const formatVersion = 2;
 const noCluster = { cluster: null, members: [], index: logIndex(0) } as const;
@@ -129,11 +135,11 @@ const noCluster = { cluster: null, members: [], index: logIndex(0) } as const;
  * Reads the node's identity from `raft/node.json` and `raft/peers.json`, creating the directory and saving any changes. The error message
  * is meant to follow `failed to open store: `. Throws FileError.
  */
-export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Identity> {
+export function openIdentity(ports: IdentityPorts, config: Config, outdated: OutdatedPart): Outcome<Identity> {
   const { files } = ports;
   const dir = raftDir(config);
   files.makeDir(dir);
-  const stored = readCurrent(files, config.dataDir);
+  const stored = readCurrent(files, config.dataDir, outdated);
   if (!stored.ok) return stored;
   if (lacksHub(config, stored.value))
     return failed(`${config.dataDir} belongs to a guest: add -hub and -hub-token, or use another data directory`);
@@ -157,10 +163,9 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   // A single node needs no agreement about the ID.
   const found = stored.value?.cluster ?? (members.length > 0 ? nonce : null);
   const clusterId = forced === null ? found : forcedClusterId(forced.members, nonce, ports.hasher);
-  const index = isSuperseded(files, config.dataDir) ? logIndex(0) : (stored.value?.index ?? logIndex(0));
+  const index = stored.value?.index ?? logIndex(0);
   const text = identityText({ id, nonce, cluster: clusterId, members: checked.value.members, index });
-  if (text !== stored.value?.text) replaceText(files, `${dir}/node.json`, text, "synced");
-  discardSuperseded(files, config.dataDir);
+  if (text !== stored.value?.text) replaceText(files, identityPath(config.dataDir), text, "synced");
   if (forced !== null) notices.push(`cluster configuration set from ${dir}/peers.json`);
   return done({
     id: guestId ?? id,
@@ -180,7 +185,7 @@ export function settlePeers(files: Files, config: Config, identity: Identity, in
   const dir = raftDir(config);
   const { id, nonce, clusterId: cluster, configuration } = identity;
   const text = identityText({ id, nonce, cluster, members: configuration.members, index });
-  replaceText(files, `${dir}/node.json`, text, "synced");
+  replaceText(files, identityPath(config.dataDir), text, "synced");
   files.rename(`${dir}/peers.json`, `${dir}/peers.info`);
   files.syncDir(dir);
 }
@@ -198,24 +203,23 @@ export function forgetMembers(files: Files, dataDir: string): void {
   const stored = readIdentity(files, dataDir);
   if (!stored.ok || stored.value === null || stored.value.nonce === null) return;
   const text = identityText({ id: stored.value.id, nonce: stored.value.nonce, ...noCluster });
-  if (text !== stored.value.text) replaceText(files, `${dataDir}/raft/node.json`, text, "synced");
+  if (text !== stored.value.text) replaceText(files, identityPath(dataDir), text, "synced");
 }
 
 /** Returns an error message if the data directory is rqlite's, as recognized by its log `raft.db`, or else null. Read-only. */
 export function foreignDirError(files: Files, dataDir: string): string | null {
-  if (!files.exists(`${dataDir}/raft.db`) || files.exists(`${dataDir}/raft/node.json`)) return null;
+  if (!files.exists(`${dataDir}/raft.db`) || files.exists(identityPath(dataDir))) return null;
   return `${dataDir} is a data directory of rqlite, whose format is different: start with an empty data directory, and load a backup that rqlite has made`;
 }
 
 /** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */
 export const readIdentity = (files: Files, dataDir: string): Verified<StoredIdentity | null> =>
-  readStored(files, `${dataDir}/raft/node.json`);
+  readStored(files, identityPath(dataDir));
 
-/** Omits the cluster if the data is about to be replaced, because the new database names its own. */
-function readCurrent(files: Files, dataDir: string): Verified<StoredIdentity | null> {
+function readCurrent(files: Files, dataDir: string, outdated: OutdatedPart): Verified<StoredIdentity | null> {
   const stored = readIdentity(files, dataDir);
-  if (!stored.ok || stored.value === null || !files.exists(`${dataDir}/${dataPaths.replacementFile}`)) return stored;
-  return done({ ...stored.value, ...noCluster });
+  if (!stored.ok || stored.value === null || outdated === "none") return stored;
+  return done({ ...stored.value, ...(outdated === "cluster" ? noCluster : { index: logIndex(0) }) });
 }
 
 /** A guest must never find itself among the members, whatever they are called. */

@@ -5,79 +5,48 @@
  * no other node has, stages the new one (`stageReplacement`), and has itself restarted.
  */
 import { dataPaths, messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
-import type { ClusterNode, NodeEvent } from "../../consensus/node/mod.ts";
 import type { EntryId } from "../../consensus/raft/mod.ts";
 import { delay, isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
-import type { ToBackground } from "../../storage/work/mod.ts";
-import { saveDatabase } from "../copy/mod.ts";
-import type { FetchedSnapshot, SnapshotServer } from "../replication/mod.ts";
-import type { OpenStore } from "./open-store.ts";
-
-interface ReplacedNode {
-  readonly isOpen: boolean;
-  readonly node: ClusterNode;
-  readonly store: OpenStore;
-  readonly snapshots: SnapshotServer;
-  readonly databaseBytes: number;
-  readonly roomBytes: number;
-  dispatch(event: NodeEvent): void;
-  toBackground(message: ToBackground): void;
-}
+import type { FetchedSnapshot } from "../replication/mod.ts";
+import type { CopyHost } from "./copy-host.ts";
+import { saveDatabase } from "./saved-copies.ts";
 
 interface ReplacementOptions {
   readonly ports: Pick<RuntimePorts, "files" | "timers">;
   readonly config: { readonly dataDir: string };
   readonly log: Logger;
-  /** Called once the next start is certain to have the new database. */
-  replaced(): void;
+  download(from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>>;
+  restart(cause: "replacement"): void;
 }
-
-type Download = (from: NodeId, at: EntryId, signal: AbortSignal) => Promise<Outcome<FetchedSnapshot>>;
 
 const checkpointPollMs = 20;
 /** A long read can hold the checkpoint back, which only makes the download larger. */
 const checkpointMsMax = 5_000;
-const notOpen = "this node is not open";
+export const notOpen = "this node is not open";
 
-export class CopyReplacement {
-  readonly #host: ReplacedNode;
+export class Replacement {
+  readonly #host: CopyHost;
   readonly #options: ReplacementOptions;
-  readonly #download: Download;
-  #state:
-    | { readonly type: "idle" }
-    | { readonly type: "downloading"; readonly attempt: AbortController }
-    | { readonly type: "switching"; readonly end: Promise<string | null> } = { type: "idle" };
-  /** Receives the background thread's reply to `stage-replacement`. */
-  staged: (error: string | null) => void = () => undefined;
+  #staged: (error: string | null) => void = () => undefined;
 
-  constructor(host: ReplacedNode, options: ReplacementOptions, download: Download) {
+  constructor(host: CopyHost, options: ReplacementOptions) {
     this.#host = host;
     this.#options = options;
-    this.#download = download;
   }
 
-  get isRunning(): boolean {
-    return this.#state.type !== "idle";
-  }
-
-  /** Resolves with the reason for a failure, or with null once the restart has begun. Supersedes a call that is still downloading. */
-  async run(from: NodeId, at: EntryId): Promise<string | null> {
-    if (this.#state.type === "switching") return this.#state.end;
-    if (!this.#host.isOpen) return notOpen;
-    if (this.#state.type === "downloading") this.#state.attempt.abort();
-    const attempt = new AbortController();
-    this.#state = { type: "downloading", attempt };
+  async download(from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>> {
     await this.#checkpoint();
-    const fetched = await this.#download(from, at, attempt.signal);
-    if (attempt.signal.aborted) {
-      if (fetched.ok) this.#host.toBackground({ type: "image-drop", file: fetched.value.image.file });
-      return "a newer database has replaced it";
-    }
-    const end = fetched.ok ? this.#switchTo(fetched.value) : null;
-    if (end !== null) this.#state = { type: "switching", end };
-    const error = fetched.ok ? await end : fetched.error;
-    if (error !== null) this.#state = { type: "idle" };
-    return error;
+    return this.#options.download(from, at, signal);
+  }
+
+  /** Deletes a download that is no longer wanted. */
+  drop({ image }: FetchedSnapshot): void {
+    this.#host.toBackground({ type: "image-drop", file: image.file });
+  }
+
+  /** Receives the background thread's reply to `stage-replacement`. */
+  staged(error: string | null): void {
+    this.#staged(error);
   }
 
   /** A download reuses only the pages of the database file, not those in the log. */
@@ -91,16 +60,17 @@ export class CopyReplacement {
     }
   }
 
-  async #switchTo({ shape, image: { file } }: FetchedSnapshot): Promise<string | null> {
+  /** Resolves with the reason for a failure, or with null once the restart has begun. */
+  async switchTo({ shape, image: { file } }: FetchedSnapshot): Promise<string | null> {
     const host = this.#host;
     const own = host.store.history.shape;
     let error = own.pageCount === 0 || own.checksum === shape.checksum ? null : await this.#keepOldCopy();
     if (!host.isOpen) return notOpen;
     error ??= await new Promise<string | null>((resolve) => {
-      this.staged = resolve;
+      this.#staged = resolve;
       host.toBackground({ type: "stage-replacement", snapshot: shape, file });
     });
-    if (error === null) this.#options.replaced();
+    if (error === null) this.#options.restart("replacement");
     else host.toBackground({ type: "image-reuse", file });
     return error;
   }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createHasher, logIndex, Prng } from "../../../../src/core/base/mod.ts";
-import { clearDamage, markDamaged, ReplicaRecord } from "../../../../src/core/cluster/host/damaged-copy.ts";
-import { openIdentity } from "../../../../src/core/cluster/host/identity.ts";
+import { markDamaged, ReplicaRecord } from "../../../../src/core/cluster/copy/replica-record.ts";
+import { planStart, prepareCopy } from "../../../../src/core/cluster/copy/startup.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { FileError, readText, replaceText } from "../../../../src/core/ports/mod.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
@@ -11,10 +11,16 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 const config = configOf(["-node-id", "till", "-raft-non-voter"]);
 const hasher = await createHasher();
 
+/** Returns why the node refuses to start, or null. */
+function start(files: FaultyFiles, flags = config): string | null {
+  const identity = prepareCopy({ ...ports, files, hasher }, flags);
+  return identity.ok ? null : identity.error;
+}
+
 /** Returns the disk of a node that entry 5 lists without a vote. */
 function replicaDisk(commitIndex = 5): FaultyFiles {
   const files = new FaultyFiles();
-  const identity = openIdentity({ ...ports, files, hasher }, config);
+  const identity = prepareCopy({ ...ports, files, hasher }, config);
   if (!identity.ok) throw new Error(identity.error);
   const { id } = identity.value;
   const cluster = new ClusterState(id, { members: [{ id, address: "till:1", voter: false }] });
@@ -24,6 +30,24 @@ function replicaDisk(commitIndex = 5): FaultyFiles {
   replaceText(files, "/data/db.sqlite", "pages", "synced");
   return files;
 }
+
+const noMarks = { superseded: false, damaged: false, setAside: false, replacement: false };
+const plain = { type: "start", damagedData: "none", discardsSuperseded: false, outdated: "none" };
+
+test.for([
+  [{}, true, plain],
+  [{ superseded: true }, true, { ...plain, discardsSuperseded: true, outdated: "index" }],
+  [{ replacement: true }, false, { ...plain, outdated: "cluster" }],
+  [{ damaged: true }, false, { ...plain, damagedData: "set-aside" }],
+  [{ damaged: true, replacement: true }, false, { ...plain, damagedData: "set-aside" }],
+  [{ damaged: true, setAside: true }, false, { ...plain, damagedData: "delete" }],
+  [{ setAside: true }, false, plain],
+  [{ setAside: true, replacement: true }, false, { ...plain, outdated: "cluster" }],
+  [{ damaged: true }, true, { type: "refuse", salvageFrom: "data-dir" }],
+  [{ setAside: true }, true, { type: "refuse", salvageFrom: "set-aside" }],
+] as const)("the plan for a start with the marks %o (wants a vote: %s)", ([marks, wantsVote, plan]) => {
+  expect(planStart({ marks: { ...noMarks, ...marks }, wantsVote: () => wantsVote })).toEqual(plan);
+});
 
 test("a voter keeps its data until its demotion is committed", () => {
   expect(markDamaged(replicaDisk(4), config)).toBe(false);
@@ -38,7 +62,7 @@ test.for([true, false])("peers.json may list a damaged replica only without a vo
     { id: "till", address: "till:1", non_voter: isReplica },
   ];
   replaceText(files, "/data/raft/peers.json", JSON.stringify(peers), "synced");
-  expect(clearDamage(files, config)).toEqual(isReplica ? null : expect.stringContaining("whose copy was damaged"));
+  expect(start(files)).toEqual(isReplica ? null : expect.stringContaining("whose copy was damaged"));
   expect(files.exists("/data/db.sqlite")).toBe(!isReplica);
 });
 
@@ -51,7 +75,7 @@ test("setting data aside resumes after a power cut at any step", () => {
       if (left-- <= 0) throw new FileError("EIO", "the power is cut");
     };
     try {
-      clearDamage(files, config);
+      start(files);
       isCut = false;
     } catch (error) {
       expect(error).toBeInstanceOf(FileError);
@@ -59,8 +83,8 @@ test("setting data aside resumes after a power cut at any step", () => {
     files.onChange = () => undefined;
     const rng = new Prng(steps);
     files.crash(() => rng.below(1000) / 1000);
-    expect(clearDamage(files, configOf([]))).toContain("whose copy was damaged");
-    expect(clearDamage(files, config)).toBeNull();
+    expect(start(files, configOf([]))).toContain("whose copy was damaged");
+    expect(start(files)).toBeNull();
     expect(readText(files, "/data/db.sqlite")).toBeNull();
     expect(readText(files, "/data/damaged/raft/node.json")).toContain("till");
   }

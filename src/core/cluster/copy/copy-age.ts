@@ -12,19 +12,17 @@ import type { CommitMark } from "../../storage/files/mod.ts";
 
 const saveAfterMs = 1_000;
 
-interface CopyOwner {
+export interface AgedNode {
   readonly node: Pick<ClusterNode, "commitIndex" | "currentMs">;
   readonly cluster: ClusterState;
   /** Asks the engine to save a mark. `saved` must be called when it has. */
-  save(mark: CommitMark): void;
+  saveMark(mark: CommitMark): void;
 }
 
 type CopyPorts = Pick<RuntimePorts, "clock" | "timers">;
 
-export class LocalCopy {
-  /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
-  problem: string | null = null;
-  readonly #owner: CopyOwner;
+export class CopyAge {
+  readonly #owner: AgedNode;
   readonly #ports: CopyPorts;
   /** When the copy was last known to be current, by both clocks. Null if that is unknown. */
   #current: { readonly unixMs: number; readonly monotonicMs: number } | null = null;
@@ -32,27 +30,19 @@ export class LocalCopy {
   /** `saving-outdated`: something has changed since the save began. */
   #state: "idle" | "waiting" | "saving" | "saving-outdated" | "closed" = "idle";
 
-  constructor(owner: CopyOwner, ports: CopyPorts) {
+  constructor(owner: AgedNode, ports: CopyPorts) {
     this.#owner = owner;
     this.#ports = ports;
-    owner.cluster.watch(() => {
-      if (owner.cluster.leader !== null) this.problem = null;
-      this.#changed();
-    });
+    owner.cluster.watch(() => this.#changed());
   }
 
   /** Time since this node last had everything that its leader had committed, or null if that is unknown. */
-  get ageMs(): number | null {
+  get ms(): number | null {
     if (this.#owner.cluster.role === "leader") return 0;
     if (this.#current === null) return null;
     const { clock } = this.#ports;
     // The monotonic clock stands still while the machine sleeps, and the other one can be set back.
     return Math.ceil(Math.max(clock.monotonicMs() - this.#current.monotonicMs, clock.nowMs() - this.#current.unixMs));
-  }
-
-  get status(): { readonly ageMs: number | null; readonly hasLeader: boolean; readonly problem?: string } {
-    const { ageMs, problem } = this;
-    return { ageMs, hasLeader: this.#owner.cluster.leader !== null, ...(problem !== null && { problem }) };
   }
 
   recovered(mark: CommitMark | null): void {
@@ -118,6 +108,6 @@ export class LocalCopy {
     if (isSaved || !this.#needsMark) return;
     this.#state = "saving";
     this.#saved = mark;
-    this.#owner.save(mark);
+    this.#owner.saveMark(mark);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nextDamagePolicy } from "../../../src/core/server/restarting-node.ts";
+import { nextDamagePolicy } from "../../../../src/core/cluster/copy/damage-policy.ts";
 
 const dayMs = 24 * 3_600_000;
 const copying = { isDamage: false, hasLostCopy: true, durationMs: 0 };

@@ -1,0 +1,279 @@
+/**
+ * Owns the state of a running node's copy: it gathers facts, lets `copy-state.ts` decide, and acts.
+ *
+ * It never deletes data itself, because other threads use the files. It leaves a mark in the data directory and has the node restarted,
+ * and the next start acts on that mark (`startup.ts`). A crash at any point thus leaves either the old copy, or a mark that finishes the work.
+ */
+import { messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
+import type { Config } from "../../config/mod.ts";
+import type { EntryId, Message } from "../../consensus/raft/mod.ts";
+import type { Logger, RuntimePorts } from "../../ports/mod.ts";
+import type { CommitMark } from "../../storage/files/mod.ts";
+import type { Identity } from "../identity/mod.ts";
+import type { FetchedSnapshot } from "../replication/mod.ts";
+import { CopyAge } from "./copy-age.ts";
+import type { CopyHost } from "./copy-host.ts";
+import {
+  type CopyEvent,
+  type CopyState,
+  decideMessage,
+  isReplacing,
+  type MessageFacts,
+  type MessageThreat,
+  needsReplacement,
+  nextState,
+  standingOf,
+} from "./copy-state.ts";
+import type { DamagePolicy } from "./damage-policy.ts";
+import { HistoryCheck } from "./history-check.ts";
+import { leaveMark } from "./marks.ts";
+import { notOpen, Replacement } from "./replacement.ts";
+import { markDamaged, mayVote, ReplicaRecord } from "./replica-record.ts";
+import { hasSurvivorCopy, saveSurvivorCopy } from "./survivor-copy.ts";
+
+export interface CopyKeeperOptions {
+  readonly ports: Pick<RuntimePorts, "files" | "clock" | "timers">;
+  readonly config: Config;
+  readonly log: Logger;
+  readonly identity: Identity;
+  readonly startedMonotonicMs: number;
+  readonly damagePolicy: DamagePolicy;
+  /** Asks the engine to save a commit mark. `markSaved` must be called when it has. */
+  saveMark(mark: CommitMark): void;
+  download(from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>>;
+  /** Called once the next start is certain to discard the data of a survivor, or to adopt a replacement. */
+  restart(cause: "survivor" | "replacement"): void;
+  fail(reason: string): void;
+}
+
+export interface CopyStatus {
+  readonly ageMs: number | null;
+  readonly hasLeader: boolean;
+  readonly problem?: string;
+}
+
+const lostCopyProblem = "this node's copy was damaged, so it serves nothing until it has copied the database again";
+
+export class CopyKeeper {
+  /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
+  problem: string | null = null;
+  readonly age: CopyAge;
+  readonly #host: CopyHost;
+  readonly #options: CopyKeeperOptions;
+  readonly #historyCheck: HistoryCheck;
+  readonly #replacement: Replacement;
+  #state: CopyState = { type: "following" };
+  /** Null until the log is recovered. */
+  #record: ReplicaRecord | null = null;
+
+  constructor(host: CopyHost, options: CopyKeeperOptions) {
+    const { node, cluster } = host;
+    this.#host = host;
+    this.#options = options;
+    cluster.watch(() => {
+      if (cluster.leader !== null) this.problem = null;
+    });
+    this.age = new CopyAge({ node, cluster, saveMark: options.saveMark }, options.ports);
+    this.#historyCheck = new HistoryCheck(host, this, options.log);
+    this.#replacement = new Replacement(host, options);
+  }
+
+  // What others may know
+
+  get status(): CopyStatus {
+    const { age, problem } = this;
+    return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
+  }
+
+  /** False while reads would show an empty database in place of the copy that this node has had. */
+  get serves(): boolean {
+    return this.#host.node.commitIndex > 0 || this.#record?.hadCopy !== true;
+  }
+
+  /** Whether this run only fetches a database in place of a damaged one. */
+  get isLost(): boolean {
+    return standingOf(this.#state).type === "lost";
+  }
+
+  /** Whether the node ignores its leader until `replace` succeeds. */
+  get needsReplacement(): boolean {
+    return needsReplacement(this.#state);
+  }
+
+  /** False if the node has given up its data for its cluster's, so that a backup must not take its place. */
+  get mayRestore(): boolean {
+    const { ports, config } = this.#options;
+    if (this.isLost) return false;
+    return this.#host.cluster.term === 0 || !hasSurvivorCopy(ports.files, config.dataDir);
+  }
+
+  // Events of the node
+
+  /** Called once Raft has started from the log. Returns the cluster that a lost copy belonged to, if that is known. */
+  logRecovered(): string | null {
+    const { ports, config, identity, log } = this.#options;
+    const record = new ReplicaRecord(this.#host, ports.files, config, identity);
+    this.#record = record;
+    if (!record.isCopyLost) return null;
+    this.#state = { type: "lost" };
+    this.problem = lostCopyProblem;
+    log.log("store", lostCopyProblem);
+    return record.clusterId;
+  }
+
+  membersChanged(): void {
+    this.#record?.update();
+  }
+
+  markSaved(): void {
+    this.age.saved();
+    this.#record?.update();
+  }
+
+  snapshotInstalled(): void {
+    // The archived row changes may come from entries that the leader lacks.
+    if (standingOf(this.#state).type !== "following") this.#host.toBackground({ type: "drop-rows" });
+    this.#change({ type: "snapshot-installed" });
+  }
+
+  /** Called when the engine refuses the leader's entries, because they don't fit this node's pages. */
+  entriesRefused(reason: string): void {
+    if (this.#mayVote) this.#options.fail(reason);
+    else this.contradict(reason);
+  }
+
+  /** Called when damage has ended the run. Returns whether the next run will set the data aside and copy it again. */
+  damaged(): "restart" | "stop" {
+    const { ports, config, damagePolicy } = this.#options;
+    return damagePolicy.copiesAgain && markDamaged(ports.files, config) ? "restart" : "stop";
+  }
+
+  // Messages from other nodes
+
+  /** Returns whether Raft may receive the message. */
+  admits(message: Message): boolean {
+    const mayVote = this.#mayVote;
+    if (mayVote && this.needsReplacement) this.#change({ type: "promoted" });
+    const facts = this.#factsOf(message, mayVote);
+    const decision = decideMessage(this.#state, facts);
+    if (decision === "contradict") this.contradict("it lacks entries that were committed");
+    if (!mayVote && facts.isMember && !isReplacing(this.#state)) this.#historyCheck.heard(message);
+    if (decision === "save-first") void this.#saveBeforeReceiving(message);
+    if (decision === "discard") this.#discard();
+    return decision === "deliver";
+  }
+
+  #factsOf(message: Message, mayVote: boolean): MessageFacts {
+    const { node, isOpen } = this.#host;
+    return {
+      threat: this.#threatOf(message),
+      deniesCommit: !mayVote && node.isCommitDeniedBy(message),
+      isMember: this.#isMember,
+      isOpen,
+      commitIndex: node.commitIndex,
+    };
+  }
+
+  #threatOf(message: Message): MessageThreat {
+    const { node } = this.#host;
+    if (node.isContradictedBy(message)) return "recovery-lacks";
+    return node.mayLoseEntriesTo(message) ? "recovery-may-lack" : "none";
+  }
+
+  get #mayVote(): boolean {
+    return mayVote(this.#options.config, this.#host.cluster, this.#options.identity);
+  }
+
+  get #isMember(): boolean {
+    const { cluster } = this.#host;
+    const { join, discovery } = this.#options.config;
+    return !cluster.isGuest && (cluster.own !== null || join.length > 0 || discovery !== null);
+  }
+
+  // A survivor of a recovery
+
+  async #saveBeforeReceiving(message: Message): Promise<void> {
+    const host = this.#host;
+    const { ports, config, log, fail } = this.#options;
+    const risk = `node ${message.from} leads the recovered cluster, and may lack entries that this node has`;
+    const index = host.node.commitIndex;
+    this.#change({ type: "save-began" });
+    try {
+      const path = await saveSurvivorCopy(host.snapshots, ports.files, config.dataDir);
+      log.log(
+        "store",
+        `${risk}. This node's database is saved as ${path}: check it for missing writes, then delete it`,
+      );
+      this.#change({ type: "save-ended", index });
+      // Entries are sent again anyway.
+      if (message.type === "install-snapshot") host.receive(message, null);
+    } catch (error) {
+      if (host.isOpen)
+        fail(`failed to save this node's database: ${messageOf(error)}. It is unchanged, because ${risk}`);
+    }
+  }
+
+  /** Only the leader's snapshot can replace the data, and that may end before the commit index, which can't go back in a running node. */
+  #discard(): void {
+    const { ports, config, restart } = this.#options;
+    leaveMark(ports.files, config.dataDir, "superseded");
+    restart("survivor");
+  }
+
+  // A node that never votes
+
+  contradict(reason: string): void {
+    if (this.needsReplacement) return;
+    this.#change({ type: "contradicted" });
+    const notice = `the leader contradicts this node's copy, which is served until it is replaced: ${reason}`;
+    this.#options.log.log("store", notice);
+    // The leader's indexes say nothing about this copy, so no read may rely on them.
+    const { leader } = this.#host.cluster;
+    if (leader !== null) this.#host.peerGone(leader);
+  }
+
+  /**
+   * Replaces the copy with a snapshot of any history. Resolves with the reason for a failure, or with null once the restart has begun.
+   * Supersedes a call that is still downloading.
+   */
+  async replace(from: NodeId, at: EntryId): Promise<string | null> {
+    const refusal = this.#refusalToReplace();
+    if (refusal !== null) return refusal;
+    if (this.#state.type === "switching") return this.#state.end;
+    if (!this.#host.isOpen) return notOpen;
+    if (this.#state.type === "downloading") this.#state.attempt.abort();
+    const attempt = new AbortController();
+    this.#change({ type: "download-began", attempt });
+    const fetched = await this.#replacement.download(from, at, attempt.signal);
+    if (attempt.signal.aborted) {
+      if (fetched.ok) this.#replacement.drop(fetched.value);
+      return "a newer database has replaced it";
+    }
+    const error = fetched.ok ? await this.#switchTo(fetched.value) : fetched.error;
+    if (error !== null) this.#change({ type: "replacement-failed" });
+    return error;
+  }
+
+  #refusalToReplace(): string | null {
+    const { startedMonotonicMs, damagePolicy } = this.#options;
+    const waitMs = startedMonotonicMs + damagePolicy.copyPauseMs - this.#host.nowMs();
+    if (this.isLost && waitMs > 0)
+      return `this node's disk keeps damaging its data, so it waits another ${Math.ceil(waitMs / 1000)} s. Replace the disk`;
+    return this.#mayVote ? "a voter never drops its data" : null;
+  }
+
+  #switchTo(snapshot: FetchedSnapshot): Promise<string | null> {
+    const end = this.#replacement.switchTo(snapshot);
+    this.#change({ type: "switch-began", end });
+    return end;
+  }
+
+  /** Receives the background thread's reply to `stage-replacement`. */
+  replacementStaged(error: string | null): void {
+    this.#replacement.staged(error);
+  }
+
+  #change(event: CopyEvent): void {
+    this.#state = nextState(this.#state, event);
+  }
+}
