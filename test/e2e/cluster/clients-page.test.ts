@@ -79,6 +79,17 @@ test("a SQLite file loads as in docs/getting-started.md, and the programs of doc
   expect(shell.output).toContain("[(7, 'Old'), (8, 'Luna')]");
 });
 
+test("without a SQLite file, the commands of docs/getting-started.md leave the node's tables alone", async () => {
+  const { under, port } = await commandsOf("docs/getting-started.md");
+  const node = await startNode(anyRuntime);
+  const shell = new PageShell(workspace());
+  await shell.run(`curl -sS ${node.url}/db/execute -d '["CREATE TABLE kept(n)"]'`);
+  const load = under("Load a SQLite file").join("").trim();
+  await shell.run(`${load.replace(`localhost:${port(4001)}`, node.url)} || true`);
+  const tables = await shell.run(`curl -sS ${node.url}/db/query -d '["SELECT name FROM sqlite_schema"]'`);
+  expect(tables).toContain('[["kept"]]');
+});
+
 test("the programs of docs/clients.md use a secured cluster, and outlive its leader behind the load balancer", async () => {
   const start = await commandsOf("docs/getting-started.md");
   const [nodes = ""] = start.under("Run a three-node cluster");
