@@ -127,7 +127,7 @@ test("the statistics of a small table stay until its size has changed tenfold", 
 });
 
 test("the manual's migration step removes the statistics of small tables", async () => {
-  const [step = ""] = /ANALYZE sqlite_schema;[^`]+/.exec(readFileSync("docs/sizing.md", "utf8")) ?? [];
+  const [step = ""] = /ANALYZE sqlite_schema;[^`]+/.exec(readFileSync("docs/reference/versions.md", "utf8")) ?? [];
   const node = await opened();
   const analyzed = await node.databases.create("analyzed");
   await node.databases.create("plain");
