@@ -21,7 +21,7 @@ const usage = `npm run bench -- sweep OPTIONS (defaults are in parentheses)
   --rqlite PATH       also compare with this executable of rqlited
   --only PATTERN      measure only the cases whose name matches this regular expression, such as "write: .*token"
   --list              print the names of the cases
-  --write             replace the table of flagged cases in docs/benchmarks.md; needs --rqlite
+  --write             replace the table of flagged cases in docs/reference/benchmarks.md; needs --rqlite
   --turn-ms N         CPU time that the nodes spend in a turn (100)
   --runtime NAME      node, bun, deno or compiled (compiled)
   --single-file PATH  measure this executable of quolite, instead of compiling the checkout
@@ -149,6 +149,6 @@ const summary = `${findingsTable(flagged)}\n\n${[`Flagged: ${flagged.length} of 
 console.log(`${findingsTable(findings)}\n\n${summary}`);
 if (findings.length < chosen.length) console.error(`${chosen.length - findings.length} cases failed`);
 else if (values.write) {
-  const page = join(import.meta.dirname, "../../docs/benchmarks.md");
+  const page = join(import.meta.dirname, "../../docs/reference/benchmarks.md");
   writeFileSync(page, withFigures(readFileSync(page, "utf8"), summary, "the sweep"));
 }

@@ -200,7 +200,7 @@ describe("the sweep", () => {
   });
 
   test("replaces only its own figures in the manual", () => {
-    const page = readFileSync(join(import.meta.dirname, "../../docs/benchmarks.md"), "utf8");
+    const page = readFileSync(join(import.meta.dirname, "../../docs/reference/benchmarks.md"), "utf8");
     const written = withFigures(page, "new", "the sweep");
     expect([figuresOf(written), figuresOf(written, "the sweep")]).toEqual([figuresOf(page), "new"]);
   });
