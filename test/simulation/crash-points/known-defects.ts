@@ -10,16 +10,6 @@ interface KnownDefect {
 /** Bugs that the crash points show and that are not fixed yet. The full tier fails if one no longer occurs, so delete it with its fix. */
 const knownDefects: readonly KnownDefect[] = [
   {
-    procedure: /^survivor-ahead$/,
-    finding: /^no empty or mixed copy is served: found "no such table: sales"$/,
-    cause: "A survivor that has discarded its data answers reads with level=none before it has the leader's database.",
-  },
-  {
-    procedure: /^damaged-/,
-    finding: /^nothing is left over: found data\/damaged\/raft\/node\.json$/,
-    cause: "The mark raft/set-aside is removed before the removal of this file is durable.",
-  },
-  {
     procedure: /^repair$/,
     finding: /^the node starts and keeps running: .* the log is damaged at byte 0 of segment 0/,
     cause: "Once only the log is left, a repeated repair finds nothing to repair, and the node refuses that log.",

@@ -65,6 +65,8 @@ export class CopyKeeper {
   #state: CopyState = { type: "following" };
   /** Null until the log is recovered. */
   #record: ReplicaRecord | null = null;
+  /** Whether the node has had a copy before this run, as far as that is needed to tell an empty database from a missing one. */
+  #hadCopy = false;
 
   constructor(host: CopyHost, options: CopyKeeperOptions) {
     const { node, cluster } = host;
@@ -87,7 +89,7 @@ export class CopyKeeper {
 
   /** False while reads would show an empty database in place of the copy that this node has had. */
   get serves(): boolean {
-    return this.#host.node.commitIndex > 0 || this.#record?.hadCopy !== true;
+    return this.#host.node.commitIndex > 0 || !this.#hadCopy;
   }
 
   /** Whether this run only fetches a database in place of a damaged one. */
@@ -114,6 +116,7 @@ export class CopyKeeper {
     const { ports, config, identity, log } = this.#options;
     const record = new ReplicaRecord(this.#host, ports.files, config, identity);
     this.#record = record;
+    this.#hadCopy = record.hadCopy || (this.#host.node.commitIndex === 0 && !this.mayRestore);
     if (!record.isCopyLost) return null;
     this.#state = { type: "lost" };
     this.problem = lostCopyProblem;

@@ -95,7 +95,9 @@ export class ReplicaRecord {
     this.isCopyLost = this.hadCopy && host.node.lastIndex === 0 && host.cluster.configuration.members.length === 0;
     if (isAside && host.node.commitIndex > 0) {
       removeDamagedData(files, dataDir);
-      files.remove(identityPath(dataPaths.damagedDir(dataDir)));
+      const aside = dataPaths.damagedDir(dataDir);
+      files.remove(identityPath(aside));
+      if (files.exists(`${aside}/raft`)) files.syncDir(`${aside}/raft`);
       files.remove(markPaths.setAside(dataDir));
       files.syncDir(`${dataDir}/raft`);
     }
