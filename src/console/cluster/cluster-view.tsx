@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { isLost } from "../client/connection.ts";
 import { may, session } from "../client/session.ts";
 import { backupFile } from "../files/chosen-file.ts";
-import { clockText, durationText } from "../parts/wording.ts";
+import { clockText, counted, durationText } from "../parts/wording.ts";
 import {
   type Cluster,
   type ClusterEvent,
@@ -56,12 +56,13 @@ function summaryOf(state: Cluster): string {
   const { nodes, leader } = state;
   if (nodes.length === 1 && nodes[0]?.role === "replica")
     return `This node is a guest, and ${leader === null ? "gets no updates from" : "follows"} its hub.`;
-  if (nodes.length === 1) return "One node. With three, one may fail.";
+  if (nodes.length === 1) return "One node. With three, the cluster survives the failure of one.";
   const answering = `${nodes.filter(isUp).length} of ${nodes.length} nodes answer.`;
   const spare = spareVoters(state);
   if (leader === null)
     return `${answering} ${spare < 0 ? "Writes wait for a majority." : "They are choosing a leader."}`;
-  return `${answering} ${spare > 0 ? `${spare} may fail.` : nodes.every(isUp) ? "None may fail." : "No other may fail."}`;
+  if (spare > 0) return `${answering} The cluster survives the failure of ${counted(spare, "voter")}.`;
+  return `${answering} Writes stop if ${nodes.every(isUp) ? "a" : "another"} voter fails.`;
 }
 
 /** Returns an event in words. `before` is the previous event about leaders. */
@@ -91,7 +92,8 @@ function Overview({ state }: { readonly state: Cluster }): VNode {
       <Members cluster={state} />
       {pid !== null && spareVoters(state) > 0 && (
         <p class="try">
-          See it recover: run <code>kill -9 {pid}</code> and watch this page. Then start the node as you did before.
+          To try a failover in a test cluster, stop the leader with <code>kill {pid}</code> on its machine, and watch
+          this page. Then start it again.
         </p>
       )}
       {session.value?.methods.includes("token") && <Guests timeMs={state.time} />}

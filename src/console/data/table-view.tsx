@@ -129,7 +129,7 @@ export function TableView({ table }: { readonly table: Table }): VNode {
           choose={(at) => change({ structure: at === 0 ? undefined : "" })}
         />
         <Button class="wide" onClick={() => exportAs("csv")}>
-          Export
+          Export CSV
         </Button>
         <Button class="wide" onClick={() => exportAs("lossless.csv")}>
           Lossless CSV

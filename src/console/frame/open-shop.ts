@@ -1,4 +1,5 @@
 /** Creates the example's tables and rows. Only the welcome page needs them, so they are not part of the initial load. */
+import { asOwnSql } from "../../core/client/protocol/mod.ts";
 import { transact } from "../client/transaction.ts";
 import { go, tableLink } from "../state/address.ts";
 import { loadSchema } from "../state/schema.ts";
@@ -48,7 +49,7 @@ export const creation = [
 ];
 
 export async function openShop(): Promise<void> {
-  await transact(creation);
+  await transact(creation.map(asOwnSql));
   await loadSchema();
   go(tableLink("purchase", { sort: "id", desc: "" }), "replace");
   sell(true);

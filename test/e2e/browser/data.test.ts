@@ -261,7 +261,7 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
       [{ integer: "9007199254740995" }, "one\ntwo"],
       [1, "x'00ff'"],
     ]);
-    const csv = String(await tab.download(tab.button("Export")));
+    const csv = String(await tab.download(tab.button("Export CSV")));
     expect(csv).toContain(`9007199254740995,'=1+1,"one\ntwo",x'${"00".repeat(2_000_000)}'\r\n`);
   });
 

@@ -126,11 +126,11 @@ describe.skipIf(!hasChromium)("the console", () => {
       await expect.poll(() => tab.row(1)).toEqual(["1", "Müller & Söhne", "01234", "1234.5"]);
 
       await hands.goTo(tab, "Cluster");
-      await tab.shows(".count", "3 of 3 nodes answer. 1 may fail.");
-      await tab.shows(".try code", /^kill -9 \d+$/);
+      await tab.shows(".count", "3 of 3 nodes answer. The cluster survives the failure of 1 voter.");
+      await tab.shows(".try code", /^kill \d+$/);
       tab.expected.push(connectionLost);
       await leader.kill();
-      await tab.shows(".count", "2 of 3 nodes answer. No other may fail.");
+      await tab.shows(".count", "2 of 3 nodes answer. Writes stop if another voter fails.");
       await tab.shows(".members .bad", new RegExp(`${leader.id}.*no answer`));
       await tab.shows(".events", `${(await cluster.leader()).id} became the leader`);
       await changes(tab, ".latest");
