@@ -213,7 +213,10 @@ function watchAbilities({ host, config, ports, log, stopping }: NodeServicesOpti
     // During a rolling upgrade a node must be able to return to the release of the others.
     host.keepDifferences(differenceScopeOf(abilities));
     if (ability === "log-differences" && isCommon && host.cluster.others.length > 0)
-      log.log("store", "the log keeps differences of pages: all members know that format");
+      log.log(
+        "store",
+        "the log keeps differences of pages from now on, to write less: no member is too old to read them",
+      );
   });
   return abilities;
 }
