@@ -37,7 +37,8 @@ ${sections.join("\n")}`;
 function rows(options: Readonly<Record<string, AnyOption>>): string {
   return Object.entries(options)
     .map(
-      ([name, option]) => `| \`-${name}\` | ${valueCell(option)} | ${code(option.initialText)} | ${about(option)} |\n`,
+      ([name, option]) =>
+        `| \`-${name}\` | ${valueCell(option)} | ${code(option.initialSize ?? option.initialText)} | ${about(option)} |\n`,
     )
     .join("");
 }

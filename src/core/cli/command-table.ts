@@ -12,7 +12,8 @@ async function runRepair(ports: RuntimePorts, args: readonly string[]): Promise<
   const { process: system, clock } = ports;
   const log = new LineLog(system, clock);
   const { commandHelp } = await import("./manual/mod.ts");
-  const config = readNodeConfig(ports, args, log, await commandHelp("repair", commands.repair));
+  const help = await commandHelp("repair", commands.repair);
+  const config = readNodeConfig(ports, args, log, () => help);
   if (typeof config === "number") return config;
   if (config.join.length === 0) {
     system.writeLog("fatal: repair needs -join: this node must first be removed from its cluster\n");

@@ -10,20 +10,20 @@ export async function runVersion(ports: RuntimePorts): Promise<0> {
 
 /**
  * Returns the configuration that a node's flags describe. Otherwise prints the reason or the help, and returns the exit code.
- * `help` replaces the node's own.
+ * `help` returns the command's help. As `rqlited`, the program prints only the flags, and to stderr.
  */
 export function readNodeConfig(
   ports: RuntimePorts,
   args: readonly string[],
   log: Logger,
-  help?: string,
+  help: () => string,
 ): Config | number {
   const { process: system } = ports;
   const { program } = system;
   const commandLine = parseCommandLine(args, program, hostEnvironmentOf(ports));
   if (commandLine.type === "run") return commandLine.config;
   if (commandLine.logged) log.log(program, commandLine.error);
-  else if (commandLine.isHelp) system.writeOut(help ?? commandLine.error);
+  else if (commandLine.isHelp) system.writeOut(help());
   else system.writeLog(commandLine.error);
   return commandLine.code;
 }

@@ -1,7 +1,8 @@
 import { build, isError } from "../base/mod.ts";
-import { readAheadWarning, shownCommand } from "../config/mod.ts";
+import { helpText, readAheadWarning, shownCommand } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { type NodeSizes, RestartingNode } from "../server/mod.ts";
+import { commands } from "./command-table.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
 
@@ -21,7 +22,7 @@ export async function runNode(ports: RuntimePorts, args: readonly string[], size
   const { process: system, clock } = ports;
   const log = new LineLog(system, clock);
   const main = system.program;
-  const config = readNodeConfig(ports, args, log);
+  const config = readNodeConfig(ports, args, log, () => helpText(main, commands));
   if (typeof config === "number") return config;
   // Before the first output: a script that has read it may send a signal.
   const stopping = stopSignal(ports, log);

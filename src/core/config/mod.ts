@@ -20,7 +20,15 @@ export type {
   TransactionLimits,
 } from "./config.ts";
 export { type ParsedFlags, parseFlags } from "./flag-parser.ts";
-export { flagsText, type ListedOption, listFlags, nodeFlags, optionsText, shownCommand } from "./help-text.ts";
+export {
+  flagsText,
+  helpText,
+  type ListedOption,
+  listFlags,
+  nodeFlags,
+  optionsText,
+  shownCommand,
+} from "./help-text.ts";
 export { type HostEnvironment, hostEnvironmentOf } from "./host-environment.ts";
 export { memoryLimit, systemText } from "./memory-limit.ts";
 export { type AnyOption, bool, type Options, string, uint } from "./option.ts";

@@ -83,6 +83,8 @@ interface Option<T extends boolean | string | bigint> extends OptionDetails {
   readonly sentence: string;
   /** The default as it would be written; empty: none. */
   readonly initialText: string;
+  /** A default in bytes with a unit, such as `8GiB`. Absent if no unit divides it. */
+  readonly initialSize?: string;
   /** The values that `parse` accepts, for error messages. */
   readonly expected: string;
   parse(text: string): Outcome<T, ValueError>;
@@ -137,8 +139,18 @@ const wholeNumber =
 export const int = wholeNumber("int", parseGoInt, "a whole number");
 export const uint = wholeNumber("uint", parseGoUint, "a whole number that is not negative");
 
-export const size = (initialBytes: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> =>
-  wholeNumber("uint", parseSize, "a size such as 4096, 512MiB or 1.5GB")(initialBytes, "BYTES", sentence, details);
+const sizeUnits = [
+  ["GiB", 2n ** 30n],
+  ["MiB", 2n ** 20n],
+  ["KiB", 2n ** 10n],
+] as const;
+
+export function size(initialBytes: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> {
+  const create = wholeNumber("uint", parseSize, "a size such as 4096, 512MiB or 1.5GB");
+  const option = create(initialBytes, "BYTES", sentence, details);
+  const unit = sizeUnits.find(([, bytes]) => initialBytes > 0n && initialBytes % bytes === 0n);
+  return unit === undefined ? option : { ...option, initialSize: `${initialBytes / unit[1]}${unit[0]}` };
+}
 
 export const duration = (initialNs: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> => ({
   type: "duration",

@@ -99,6 +99,12 @@ test.each(["-fk", "bench", "restore", "repair"])("quolite %s --help prints to st
   expect(await run(word, "--help")).toMatchObject({ code: 0, out, error: "" });
 });
 
+test("quolite --help begins with the commands and an example, in lines of at most 120 characters", async () => {
+  const { out } = await run("--help");
+  expect(out).toMatch(/\n {2}sql +Open a shell.*\n {2}repair .*\nExamples:\n.*\nCommon flags:\n/s);
+  for (const line of out.split("\n")) expect(line.length).toBeLessThanOrEqual(120);
+});
+
 const backup = file("app.db", "SQLite format 3\0");
 
 test.each([

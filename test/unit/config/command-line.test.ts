@@ -157,9 +157,10 @@ describe("help", () => {
       expect(error).toContain("Usage: rqlited [flags] DIR\n");
     },
   );
-  test("the help lists every flag once, in alphabetical order", () => {
+  test("the help lists every flag once, beginning with the common ones", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
-    expect(listed).toEqual(Object.keys(optionTable).sort());
+    expect(listed.slice(0, 4)).toEqual(["node-id", "http-addr", "raft-addr", "join"]);
+    expect(listed.sort()).toEqual(Object.keys(optionTable).sort());
     expect(listed).toHaveLength(116);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
@@ -168,6 +169,9 @@ describe("help", () => {
     expect(error).toContain("  -http-addr HOST:PORT (default localhost:4001)\n        Address to serve HTTP on.\n");
     expect(error).toContain("  -raft-shutdown-stepdown (default true)\n");
     expect(error).toContain("  -auto-optimize-int DURATION (default 24h0m0s)\n");
+    expect(error).toMatch(
+      /\n\nHTTP:\n.*-http-body-max BYTES \(default 268435456\)\n.* 268435456 bytes are 256MiB\.\n/s,
+    );
     expect(error.endsWith("\n")).toBe(true);
     expect(error.endsWith("\n\n")).toBe(false);
     for (const line of error.split("\n")) expect(line.length).toBeLessThanOrEqual(120);

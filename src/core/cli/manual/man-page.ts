@@ -48,9 +48,9 @@ const item = (name: string, text: string): string => `.TP\n.B ${escaped(name)}\n
 
 const optionItems = ({ options }: GuideCommand): string =>
   options
-    .map(({ names, placeholder, initialText, sentence }) => {
+    .map(({ names, placeholder, initialText, initialSize, sentence }) => {
       const value = placeholder === null ? "" : ` ${placeholder}`;
-      const byDefault = initialText === "" ? "" : ` Default: ${initialText}.`;
+      const byDefault = initialText === "" ? "" : ` Default: ${initialSize ?? initialText}.`;
       return item(`${names.join(", ")}${value}`, `${sentence}${byDefault}`);
     })
     .join("");
