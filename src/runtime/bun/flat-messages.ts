@@ -2,6 +2,9 @@
  * Bun posts an array of primitives to another thread many times faster than nested objects with typed arrays. So the five messages
  * that a small replicated write exchanges with the engine threads travel as such arrays. One table describes each message for both
  * the sender and the receiver. A message with anything large, rare or unknown in it is cloned as usual, so no field can be lost.
+ *
+ * If you add a field to one of these messages, the type checker asks for its codec. With `rare()`, the messages that use the field are
+ * cloned.
  */
 import { present } from "../../core/base/mod.ts";
 import type { StatementOptions } from "../../core/sql/results/mod.ts";

@@ -6,6 +6,8 @@
  *
  * The open brackets are derived from the first request, which is the one that has rows in `quolite/client`, so no rows have to be
  * scanned. If the response has stopped elsewhere, the JSON may be invalid, which is a failure too.
+ *
+ * A response of `/v1/execute` has no place for an error that clients would read, so its `result` becomes null.
  */
 import { isError, protocolTexts } from "../../base/mod.ts";
 import { plainFailure } from "../../sql/results/mod.ts";

@@ -88,6 +88,16 @@ interface Findings {
 /**
  * Finds out whether a leader may continue a backup replica, and makes its cluster the owner if so. This class gathers the facts and acts on the
  * decision; `takeover-rules.ts` explains and makes it.
+ *
+ * Clusters with the same replica communicate through three small files in it:
+ *
+ * - `quolite-cluster` has the ID of the *owner*, which ships there, and that of a waiting *successor*, which was restored from the
+ *   replica or has lost it.
+ * - `quolite-claim` is a request for the replica. A running owner refuses it, which shows that it is alive even if it has nothing to
+ *   upload. A recovered cluster's claim is *granted* if nobody refuses it for 30 seconds.
+ * - `quolite-presence` says whether the owner looks for claims every second, looks rarely, or has stopped.
+ *
+ * A copy of a data directory has the owner's ID, so a leader also checks that its database descends from the newest file (`lineage.ts`).
  */
 export class Takeover {
   isSuccessor: boolean;

@@ -2,6 +2,10 @@
  * Finds out whether a link is slow enough for compression to pay. The sender can't tell, because the kernel accepts megabytes at once. The
  * receiver can: a frame is written in one piece, so the time spent waiting for the rest of a frame is the link's. Latency and idle time
  * don't count. A busy thread on either side can spoil a sample, so a verdict changes only after several that contradict it.
+ *
+ * The receiver reports when its verdict changes. Until a connection has one, a large entry waits behind a padded ping, which forces it.
+ * An idle connection carries nothing for this. Older releases are recognized by a hello without a payload, and get neither reports nor
+ * compressed entries.
  */
 export type LinkSpeed = "fast" | "slow";
 

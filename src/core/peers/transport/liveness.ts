@@ -5,6 +5,16 @@
  * data, so the receiver of that data sends pongs without being asked. These progress reports also say whether the link is congested, which means
  * that a single frame is taking long to arrive. All connections of a node may share the buffer of that link, so all of them tolerate a
  * longer silence while one is congested, and report on whatever they receive, even a pong.
+ *
+ * A frame that has been arriving for 250 ms makes the link congested, which also prolongs the deadlines of transfers. The connections of
+ * tunnels and guests send no reports for the congestion of others.
+ *
+ * Raft learns of a partial frame as `peer-sending`. A follower treats that like its leader's heartbeat, and responds. The event never
+ * reaches the code that judges `freshness`, and the response confirms no read. A former leader still sends calls, so partial frames stop
+ * counting once it asks for votes, or another voter does so from a later term.
+ *
+ * While entries are in flight, the leader also sends heartbeats out of band, on the connection for calls. That connection closes after 30
+ * s without a call, and opening it can take longer than the leader's lease, so voters get such a heartbeat every 10 s even when idle.
  */
 import { slowestLinkBytesPerMs } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";

@@ -16,7 +16,12 @@ interface CompressorPorts {
   readonly hasher: Hasher;
 }
 
-/** Compresses each payload once for all peers that need it, and one payload at a time, so that compression takes at most one core. */
+/**
+ * Compresses each payload once for all peers that need it, and one payload at a time, so that compression takes at most one core.
+ *
+ * The codec is an asynchronous port, so both ends of a Raft link queue later messages behind one that is in the codec. A fast link
+ * bypasses these queues.
+ */
 export class SharedCompressor {
   readonly #ports: CompressorPorts;
   readonly #pending = new Map<string, Promise<Bytes>>();

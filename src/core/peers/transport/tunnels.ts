@@ -10,7 +10,14 @@ interface TunnelsPorts extends Pick<DiallerPorts, "timers" | "dial" | "log">, Pi
   lost(id: NodeId): void;
 }
 
-/** A node's open tunnels: to the voters if it is an outbound-only replica, and otherwise from such replicas. */
+/**
+ * A node's open tunnels: to the voters if it is an outbound-only replica, and otherwise from such replicas.
+ *
+ * Normally each node dials the others, once for its Raft messages and once for its calls, but nobody can dial such a replica. Its address
+ * in the configuration (`base/outbound-address.ts`) tells every leader to use the tunnel and to send rare heartbeats, without a new log
+ * format. A voter uses a tunnel only if its hello has named the member's data directory ID, which only members know. The replica's own
+ * calls, which include the download of a snapshot, use ordinary connections.
+ */
 export class Tunnels {
   readonly #ports: TunnelsPorts;
   readonly #self: LocalNode;

@@ -13,6 +13,18 @@
  * write's database. The client reuses the ticket for later writes, for which it must stay valid, so it carries a fingerprint of the write.
  *
  * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
+ *
+ * For example, this is how the leader judges write number 7 with a ticket of index 100:
+ *
+ * | the leader has                                    | so the write      | and the leader                      |
+ * |---------------------------------------------------|-------------------|-------------------------------------|
+ * | the key's receipt for number 7                    | has run           | returns the stored answer           |
+ * | the key's receipt for number 8                    | is a delayed copy | refuses it                          |
+ * | neither, and has evicted through index 90         | is new            | runs it                             |
+ * | neither, and has evicted through index 120        | may have run      | refuses it, and offers a new ticket |
+ * | neither, and has another history                  | may have run      | refuses it, and offers a new ticket |
+ *
+ * A write's age counts from its first attempt even if that got a 503, because a proxy may have sent another copy that ran.
  */
 import type { KeyTicket } from "../../base/protocol/mod.ts";
 import { aheadUsMax } from "./receipt-table.ts";

@@ -7,6 +7,9 @@
  *
  * A load brings data without receipts, so it may add or undo any earlier write. An *early* load, before the cluster's first receipt, can't
  * have moved or undone a write of this history, but it can bring one from another cluster. So `wasLoaded` counts it, and `lastLoad` doesn't.
+ *
+ * Loads matter when an application repeats a call with `error.key`. The outcome of a write from before a load record stays unknown,
+ * unless that load was early.
  */
 import { partitionPoint, present } from "../../base/mod.ts";
 import type { AutomaticKey } from "../../base/protocol/mod.ts";

@@ -45,6 +45,9 @@ const bytesOf = ({ record }: Item): number => overheadBytes + (isOfWrite(record)
 /**
  * The newest receipt of each automatic key in this node's log, and in the entries that checkpoints have replaced. The records of renames and
  * loads share their order and their memory budget. Whenever the table drops something, it notes up to which entry it is incomplete.
+ *
+ * The table is saved to the file `receipts` at each checkpoint, and sent with a snapshot. When it is full, it evicts from the database
+ * that has the most, so that a busy tenant doesn't invalidate the others' tickets.
  */
 export class ReceiptTable {
   /** No receipt or load record that was dropped came from a later entry, except those that `#trimmed` tells of. */

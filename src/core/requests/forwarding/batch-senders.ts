@@ -1,4 +1,8 @@
-/** The clients whose queued writes share a batch. Each write runs with the rights of its own sender. */
+/**
+ * The clients whose queued writes share a batch. Each write runs with the rights of its own sender.
+ *
+ * The call `queued` carries the credentials of each sender, and the leader turns them into options for each write.
+ */
 import { isJsonObject, parseJson, type TableRules } from "../../base/mod.ts";
 import { ownCaller } from "../../service/mod.ts";
 import { joinBatch, splitBatch } from "../../sql/request/mod.ts";

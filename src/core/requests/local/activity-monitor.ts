@@ -53,7 +53,30 @@ interface MonitorParts {
   readonly log: Logger;
 }
 
-/** Lists, ends and logs this node's requests and transactions. It looks at them only on demand, so they don't have to register. */
+/**
+ * Lists, ends and logs this node's requests and transactions. It looks at them only on demand, so they don't have to register.
+ *
+ * The periodic check for timeouts stamps their age, and users and SQL are worked out only for the rows that are shown. Whatever has held
+ * the writer or a write lock for six seconds is logged.
+ *
+ * Ending a request stops it through its cancel token, as a disconnect does. The writer may still finish first, so the administrator's
+ * answer is derived from the reply that the client gets. If the request had no effect, that reply is an error that clients don't retry,
+ * and the leader remembers it under the write's forward ID or automatic key. A result that is already being streamed is broken off, or
+ * completed with the error (`api/hrana/ended-response.ts`). An ended live query keeps the error as its result until its watchers leave.
+ *
+ * A forwarded request has a row on two nodes. Both compute the same *correlation ID* from what the call already carries, by which the
+ * list joins the rows and either node names the request to the other. A forwarded write is ended through its follower, which first stops
+ * retrying and then asks the leader. Otherwise a leader that failed right after the cancellation would leave the follower to send the
+ * write to the next one.
+ *
+ * A batch of queued writes is listed as the write whose position the writer has put into a shared cell. Ending that write rolls the whole
+ * batch back. The reply fails this one and marks the others as not begun, so the queue sends them again, as it does when a time limit has
+ * cut a batch short.
+ *
+ * A cancellation is not in the log, because the writer may be what is stuck. So if the leader fails before the error has reached its
+ * recipient, a client can still repeat the request on the next leader, and so can a queue, or a follower that can't be asked, such as an
+ * outbound-only replica.
+ */
 export class ActivityMonitor implements LocalActivity {
   readonly #parts: MonitorParts;
   /** Contains the start time, so that an ID can't hit another request after a restart. */

@@ -64,6 +64,9 @@ const dropWaitShare = 2 / 3;
 /**
  * Keeps a named database's long writes from stopping the others. The writer gives such a write up when others wait. It then runs in a
  * reader thread, under its database's lock, and its pages are committed in pieces between the others' writes.
+ *
+ * The pieces go into a hidden copy, which the last piece puts in the database's place, together with the answer. Each piece checks that
+ * the original is unchanged. After any refusal, the writer runs the request.
  */
 export class LongWrites {
   readonly sizes: LongWriteSizes;

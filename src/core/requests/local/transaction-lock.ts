@@ -4,6 +4,9 @@
  * A transaction keeps its locks for as long as nobody waits for them. Otherwise it is rolled back after `-tx-lock-max`, or sooner if its client's
  * node is lost. A yielding transaction that has only read is not rolled back, but releases them. None of this decides about data, because the
  * engine validates every COMMIT, with or without the lock.
+ *
+ * A *yielding* transaction, which the Drizzle adapter begins, is a deferred one for which the main thread takes the lock in advance. Its
+ * SQL is `BEGIN EXCLUSIVE TRANSACTION yielding`, so older nodes just keep the lock.
  */
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { Timers } from "../../ports/mod.ts";

@@ -14,6 +14,9 @@ const turnMs = 10;
 /**
  * Direct reads for the embedded library. While this node is the only voter, its latest snapshot contains every commit, so a read needs no
  * coordination. Nor does a read at the level `none`.
+ *
+ * Such reads skip the request machinery altogether, in any database. The last named database stays open, and switching to another costs
+ * about as much as three point reads.
  */
 export class DirectReads {
   readonly #host: NodeHost;

@@ -69,7 +69,20 @@ export interface KeeperContext {
   readDirectly(sql: string): Promise<readonly object[] | null>;
 }
 
-/** The leader's part of leases during one term. Nothing that it reads or writes is forwarded, or counts in another term. */
+/**
+ * The leader's part of leases during one term. Nothing that it reads or writes is forwarded, or counts in another term.
+ *
+ * A lease is a row of an ordinary table. Only its deadline is special, because it lives in the leader's memory.
+ *
+ * - A renewal moves the deadline and then reads the row linearizably. The read proves that no later leader existed when the request was
+ *   sent, and every later leader starts with a whole TTL. Even the answer that a lease is gone needs this read, because a paused leader's
+ *   timers mean nothing.
+ * - An expiry is a write that is tied to the term. From the deadline on, renewals are refused (`lease-timers.ts`).
+ * - A grant is an ordinary write by the client's node, followed by a renewal (`leases.ts`). That node can die in between, so it first
+ *   tells the leader, which then scans the table every few seconds.
+ * - A named database gets a mark in the catalog before a grant, so that a new leader opens only the marked ones. The mark is cleared
+ *   after a minute without leases.
+ */
 export class LeaseKeeper {
   readonly term: Term;
   readonly #context: KeeperContext;

@@ -21,7 +21,12 @@ interface TokenSource {
 
 type Cached = Identity & { readonly untilMs: number };
 
-/** The tokens in use on this node. Every withdrawal changes the epoch (see `ownTables`), so one point read validates them all. */
+/**
+ * The tokens in use on this node. Every withdrawal changes the epoch (see `ownTables`), so one point read validates them all.
+ *
+ * That read happens on demand, so an idle node does no work. It is at most 200 ms late, and has no delay for a token that is bound to a
+ * database, or before a guest gets new entries.
+ */
 export class TokenCache implements TokenFinder {
   readonly #source: TokenSource;
   /** By hash. It is replaced instead of cleared, so that a lookup from before a withdrawal fills the discarded one. */

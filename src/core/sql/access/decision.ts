@@ -8,6 +8,10 @@
  * its text or in that of its views. A plain INSERT reads nothing.
  *
  * Each function returns the reason for a refusal, or null. All names are case-folded.
+ *
+ * A name that occurs in the text by coincidence can only cause a refusal. Modules keep their own statements prepared across users, so the
+ * decision uses their definitions instead: reading a shadow table needs the right to its virtual table, and reading an FTS5 index or
+ * vocabulary needs the right to its source.
  */
 import { type TableAction, type TableRights, tableActions } from "../../base/mod.ts";
 import { pragmaRefusal } from "./pragmas.ts";

@@ -1,4 +1,9 @@
-/** Statements of libSQL's dialect, which SQLite rejects or would run differently. */
+/**
+ * Statements of libSQL's dialect, which SQLite rejects or would run differently.
+ *
+ * CREATE INDEX for a vector index and ALTER COLUMN each stand for several statements. SQLite prepares one that needs the same rights, and
+ * our code runs in its place.
+ */
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import {
   namingRandomRowId,

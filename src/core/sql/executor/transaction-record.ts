@@ -1,6 +1,12 @@
 /**
  * Records a transaction's statements, and replays them on another connection. If every statement has the same result there, the
  * client can't tell that the transaction has not run there in the first place.
+ *
+ * A record has each statement's SQL and parameters, the times and random values that it used, and a hash of its result. It also has a
+ * hash of each statement's row changes, which a replay must repeat if its reserved row IDs commit below newer ones. For an updated number
+ * that hash covers only the difference, so that additions commute, and it omits the IDs of a trigger's new rows. The first updated values
+ * are kept too, so that the replay can recognize an assignment. FTS5's rows are compared through its shadow tables, and other virtual
+ * tables only take inserts.
  */
 
 import { Packr } from "msgpackr/pack";

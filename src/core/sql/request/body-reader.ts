@@ -29,7 +29,11 @@ export function refuse(message: string): never {
 
 type ReadItem<T> = (json: BodyReader, place: number) => T;
 
-/** Reads the JSON body of an rqlite or libSQL request, and bounds the memory of the parsed form. */
+/**
+ * Reads the JSON body of an rqlite or libSQL request, and bounds the memory of the parsed form.
+ *
+ * To avoid copies, values are views of the body, and their escapes are decoded only in SQLite's copy.
+ */
 export class BodyReader extends JsonScanner {
   readonly #memory: ParseMemory;
   readonly #partsMax: number;

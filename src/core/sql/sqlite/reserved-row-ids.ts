@@ -111,6 +111,13 @@ function isRowOfVirtual(change: string, { virtualWrite }: StatementPlan, isRepla
  *
  * ORMs count back from the last ID of an INSERT to find the others. So the first row that needs an ID reserves a block for all remaining
  * rows, and the statement gives back what it has not used.
+ *
+ * A parallel transaction's INSERTs are rewritten to take their IDs from the sequences, and so are those of other writers while it is
+ * open. The replay checks that each ID is still free, because a trigger may have taken it.
+ *
+ * An ID that commits below a newer one makes its row look older than it is, which is harmless only if the two are independent. So a write
+ * whose bytecode scans the table in order (`statement-plan.ts`) forbids that for all IDs reserved so far, in every table of the database
+ * if the bytecode doesn't show which.
  */
 export class ReservedRowIds implements RowIds {
   source: RowIds["source"] = "sqlite";

@@ -4,6 +4,21 @@
  * Preparing proves nothing, because a cached statement skips the authorizer, and SQLite silently prepares a statement again after a
  * schema change. So a statement is checked just before its first step, on the snapshot on which it will run, by compiling its EXPLAIN.
  * An approval is remembered for those rules and that version of the schema.
+ *
+ * There are three layers. The authorizer refuses DDL, ATTACH and unlisted PRAGMAs while a statement is prepared, and also checks the SQL
+ * that runs inside a statement, such as the search of `vector_top_k`. The bytecode shows what the authorizer misses, and a statement that
+ * can't be inspected is refused. Before each run, a probe query tells whether the schema has changed since the approval. SQL that a C
+ * extension runs passes only the first layer, so an extension that evaluates a client's SQL defeats the rules.
+ *
+ * The rules travel with each request as one canonical string, `options.tableRules`, which the executor sets on the connection for its
+ * duration. A session keeps the rules of its first request, and its record takes them to the writer for a replay.
+ *
+ * For a token with `tables`, the check of permissions returns a `Binding` instead of `allow`, so code that is unaware of the rules
+ * refuses it. `admitted` copies the rules into the request's options, and routes and peer calls opt in (`keepsTableRules`). The rules
+ * never cross the network, because the leader derives them from the forwarded credentials. A follower uses the call `restricted`, which a
+ * leader refuses if it is too old or finds no rules, even if it checks no permissions. A token can be created again under the same name,
+ * so its rules also count for the owner of a transaction, the digest of an idempotency key, and the key under which clients share a live
+ * query.
  */
 import {
   done,

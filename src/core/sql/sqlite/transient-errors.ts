@@ -7,6 +7,9 @@
  *
  * So the connection notes each such error, whoever has run the SQL, until the executor has passed it on. Meanwhile no statement of a client
  * begins. If the error is still there where a statement, a commit or a request would succeed, the request fails or runs again instead.
+ *
+ * In a group, the request runs again alone, because its neighbors may have caused the shortage. Cleanup that must not fail uses
+ * `mustRun`, which gives up the connection if it does, and the linter rejects SQL whose result is dropped.
  */
 import { isTransientCode, outOfMemory, ResultCode, UnusableConnection } from "../bindings/mod.ts";
 import type { SqlError, TransientErrors } from "./api.ts";

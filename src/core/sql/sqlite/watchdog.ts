@@ -9,6 +9,8 @@ const rollbackMsMax = 5_000;
  * Decides when to abort a connection's statement by force. SQLite only checks for interrupts between VM steps, but a single step,
  * such as a call of `instr()`, can take hours, and so can preparing a statement. The checks injected into SQLite's loops
  * (`sql/wasm`) cover all of these. An abort loses the connection, so SQLite first gets a grace period to stop by itself.
+ *
+ * After an abort, the writer takes a new SQLite instance and reruns the rest of its group. A reader loses only that connection.
  */
 export class Watchdog {
   readonly #clock: Clock;

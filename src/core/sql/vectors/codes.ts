@@ -3,6 +3,9 @@
  * distribution whatever the data, and then each is rounded to 4 bits. `may_be_near` in `distances.wat` reads the result.
  *
  * **A code is a stored format**: SQLite computes it again to delete a row. So this file uses only operations that IEEE 754 defines exactly.
+ *
+ * The index is an ordinary expression index on the code, so it needs no state of its own. libSQL's graph would rewrite dozens of pages
+ * for each insert, and we would replicate them all.
  */
 import type { Metric } from "./distances.ts";
 

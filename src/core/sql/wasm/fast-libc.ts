@@ -1,5 +1,8 @@
 // SQLite's build has a libc that is compiled for size, and comparisons and LIKE spend much of their time in it. The build has no
 // function names, so a routine is recognized by its exact code and type. Unless all routines are found, none is replaced.
+//
+// The replacements take 8 bytes at a time. If an upgrade of SQLite changes the originals, `fast-libc.test.ts` fails: find them with
+// `wasm2wat`, and record their new code. The same goes for the loop of SQL's `length()` in `fast-length.ts`.
 
 import { present } from "../../base/mod.ts";
 import { libcWasm } from "./libc-wasm.ts";

@@ -25,6 +25,9 @@ const isAmong = (signs: string, byte = 0): boolean => signs.includes(String.from
  * prepared statement. Returns null if there are none that can be replaced safely. A literal is replaced only if it is a whole
  * operand at the end of a condition, or an item of an `IN` list. Others may name or number a column, or be part of an indexed expression.
  * The plan stays the same unless a literal occurs in an index (`IndexedLiterals`).
+ *
+ * Only integers above 1 and strings without inner quotes are replaced, and only in the outermost `WHERE`. A statement stays as it is if
+ * it has parameters, `OR`, `CASE`, `WITH` or over 1 KiB.
  */
 export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   if (sql.length > textBytesMax) return null;

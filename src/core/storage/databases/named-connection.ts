@@ -38,6 +38,10 @@ interface FoundSchemas {
  * Gives access to one named database at a time. Databases with identical schemas share a connection, with its parsed schema and
  * prepared statements. Those that differ only in root pages and statistics share the parsed schema, but prepare their statements again.
  * Connections with other schemas wait in the cache.
+ *
+ * Migrations and ANALYZE give each tenant other root pages and statistics, so a switch writes those numbers into SQLite's parsed schema
+ * (`sql/placement`). Sharing ends when a virtual table is used, because SQLite keeps its state with the schema. Each snapshot is compared
+ * anew, because IDs and schema versions can repeat.
  */
 export class NamedConnection {
   readonly rows: DatabaseRows;

@@ -1,4 +1,9 @@
-/** The table of the cluster's tokens in the default database, and the commands that change it. */
+/**
+ * The table of the cluster's tokens in the default database, and the commands that change it.
+ *
+ * These are commands of the catalog of named databases, so that a drop takes its tokens along. The receiving node makes the secret and
+ * seals the row, and forwards only the hash.
+ */
 import { protocolTexts, unreachable } from "../../base/mod.ts";
 import { noSuchDatabase, type TokenCommand } from "../../sql/request/mod.ts";
 import { refusal, type TextReply } from "../../sql/results/mod.ts";

@@ -26,6 +26,10 @@ interface InlineSessionParts {
 /**
  * A session that begins on the main thread, where a short statement takes less time than waking another thread. At the first request
  * that is not short, it moves to a reader thread, which replays the earlier statements and then runs that request.
+ *
+ * It therefore keeps a record whatever its mode. A remote client's session begins here only in the default database, and also moves when
+ * its record reaches 128 KiB. The embedding application's sessions begin here in named databases too, and spill a long record to a file
+ * instead (`storage/reader/record-file.ts`). The writer never replays a spilled record.
  */
 export class InlineSession implements ReaderSession {
   readonly sinceMs: number;

@@ -64,6 +64,28 @@ const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spa
 /**
  * Runs short write groups, and appends small entries from the leader, on the main thread while it holds the `WriteLease`. This saves
  * two thread wake-ups, which are up to half of a single write's latency. Any other message to the engine thread ends the lease.
+ *
+ *     none -> requested -> held -> none, or broken after an I/O error or a failed assertion
+ *     requested -> none, if the request is refused or overtaken by another message
+ *
+ * Direct writes wait while the lease is requested, because sending them to the engine would invalidate the grant. Once it is broken,
+ * messages to the engine are dropped, and the node stops.
+ *
+ * There is no mutex, and the engine does not even record a grant. Mutual exclusion follows from the order of messages:
+ *
+ * 1. The engine appends only when a message tells it to, so it has finished all earlier work when it replies to a lease request.
+ * 2. Every message passes `intercept` first, so a truncation, a new term or a checkpoint needs no special handling. Only `ping`, `spare`
+ *    and `spare-failed` leave the lease alone, because they don't depend on the end of the log.
+ * 3. A grant is ignored if anything was sent after its request, because the engine may have moved the end of the log since.
+ * 4. The engine grants a lease only at a synced transaction boundary, and not when the disk is nearly full (`Storage.grantLease`). This
+ *    thread syncs before it gives the lease back.
+ * 5. `return-write-lease` lists the new entries and their page locations, and is posted ahead of the message that ended the lease. The
+ *    engine indexes them and discards SQLite's page cache. Values such as `last_insert_rowid()` travel in both directions, so that
+ *    clients see one connection.
+ * 6. An attempt that is too slow or too large, or needs a new segment, is rolled back, and the same group goes to the engine.
+ * 7. Reports are delivered in order, and never during a write, because handling one may send a message that ends the lease.
+ *
+ * While it holds the lease, this thread also counts as a reader of the log, so that the segments it uses are not recycled.
  */
 export class InlineWrites {
   readonly #clock: Clock;

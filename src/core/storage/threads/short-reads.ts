@@ -40,6 +40,11 @@ type Answered = (answer: JsonReply | null, isLone: boolean) => void;
 /**
  * Runs short reads on the newest snapshot, in the thread that received the request. Such a read takes less time than
  * waking up another thread.
+ *
+ * A read that exceeds its limit is simply run again in a reader thread. The limit goes by the work that the read has done, so that
+ * waiting for a core doesn't count. When inline reads are slow on average, as those that miss SQLite's page cache are, idle reader
+ * threads get their share of each event loop iteration's reads first. Reads also move to threads while the main thread keeps waiting for
+ * the disk. On Linux, the thread's own counters tell such a wait from preemption, against which moving would not help.
  */
 export class ShortReads {
   readonly #ports: Pick<RuntimePorts, "clock" | "timers">;

@@ -15,7 +15,13 @@ export function countCalls<T extends Files | FileHandle>(target: T, calls: DiskW
   return new Proxy(target, { get: (_, name) => call.bind(null, name) });
 }
 
-/** Lets the main thread tell an engine thread that waits for its disk from one that runs a long statement. Neither sends messages. */
+/**
+ * Lets the main thread tell an engine thread that waits for its disk from one that runs a long statement. Neither sends messages.
+ *
+ * Heartbeats continue while the disk hangs, so Raft alone would never replace such a leader. The engine therefore counts its disk
+ * accesses in shared memory. If the main thread keeps seeing the same one in progress, it reports the node as not ready and tells Raft,
+ * which steps down if a majority is healthy without it. Shorter stalls add up.
+ */
 export class DiskWatch {
   readonly calls = createCells(1);
   #seen = { count: 0, sinceMs: 0 };

@@ -1,4 +1,14 @@
-/** Decides what runs inline. These limits affect speed but not correctness, because worker threads take all rejected work. */
+/**
+ * Decides what runs inline. These limits affect speed but not correctness, because worker threads take all rejected work.
+ *
+ * An inline write blocks the event loop, so it pays only if the write is short, the disk is fast and little else is waiting. The write
+ * lease is requested after a run of short writes, whose required length doubles after each lease that was hardly used, and not while a
+ * checkpoint or the preparation of a segment is running. Only a read replica or a sole voter uses it, because one slow sync on the main
+ * thread of another voter would cause an election.
+ *
+ * Direct writes may form larger groups, because their callers are waiting on the main thread anyway. A small node runs no SQL inline,
+ * which saves the extra SQLite instances (`cluster/host/node-limits.ts`).
+ */
 
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { liftedTimeoutMs } from "../../sql/results/mod.ts";

@@ -29,7 +29,11 @@ export function commitPages(sink: PageSink, job: Job, changes: TransactionChange
   return job.mayHaveChanged;
 }
 
-/** The rules by which both writers end a group and report new entries. Reports are held back until the log has been synced. */
+/**
+ * The rules by which both writers end a group and report new entries. Reports are held back until the log has been synced.
+ *
+ * Writes to a deleted file succeed, so the writer also checks that its files still exist, at most once a second.
+ */
 export class LogTail {
   readonly #appender: Appender;
   readonly #ports: ThreadPorts<FromEngine>;
