@@ -6,7 +6,7 @@ import { delay, FileError, type Files, type Logger, readText, replaceText, type 
 /** Delay before each attempt. The first one lets followers receive the entries that are about to be compacted. */
 const pauseMs = 250;
 const askMsMax = 2_000;
-/** Persists `through`, so that a node doesn't repeat the last erasure at every start. */
+/** Persists `#completed`, so that a node doesn't repeat the last erasure at every start. */
 const fileName = "erased";
 
 type ErasingHost = Pick<NodeHost, "cluster" | "store" | "network" | "eraser" | "isOpen">;
@@ -25,8 +25,8 @@ interface ErasurePorts {
 export class NodeErasure {
   readonly #host: ErasingHost;
   readonly #ports: ErasurePorts;
-  /** The last `ClusterSettings.erasure` that this node has completed. */
-  through = logIndex(0);
+  /** The last `ClusterSettings.erasure` that this node has completed. It may belong to a history that the node has given up since. */
+  #completed = logIndex(0);
   #isWatching = false;
   #isRunning = false;
 
@@ -36,9 +36,18 @@ export class NodeErasure {
     host.cluster.watch(() => this.#watch());
   }
 
+  /** The last erasure that this node has completed in its present history. */
+  get through(): LogIndex {
+    return this.#isWatching && this.#completed <= this.#newest ? this.#completed : logIndex(0);
+  }
+
   /** Whether this node has completed the newest erasure that it knows of. */
   get isDone(): boolean {
-    return this.through >= (this.#host.store.settings.current.erasure ?? 0);
+    return this.through === this.#newest;
+  }
+
+  get #newest(): LogIndex {
+    return this.#host.store.settings.current.erasure ?? logIndex(0);
   }
 
   /** Returns why some member has not completed the latest erasure, or null if all have. */
@@ -62,7 +71,7 @@ export class NodeErasure {
     if (this.#isWatching) return;
     this.#isWatching = true;
     this.#withFile((path) => {
-      this.through = logIndex(Number(/^\d{1,15}/.exec(readText(this.#ports.files, path) ?? "") ?? 0));
+      this.#completed = logIndex(Number(/^\d{1,15}/.exec(readText(this.#ports.files, path) ?? "") ?? 0));
     });
     this.#host.store.settings.watch(() => void this.#run());
     void this.#run();
@@ -71,17 +80,17 @@ export class NodeErasure {
   async #run(): Promise<void> {
     const { store, eraser } = this.#host;
     const { timers, files, log, stopping } = this.#ports;
-    const newest = (): LogIndex => store.settings.current.erasure ?? this.through;
+    const newest = (): LogIndex => store.settings.current.erasure ?? this.#completed;
     if (this.#isRunning) return;
     this.#isRunning = true;
     // Compare for inequality, because the saved index may be ahead of a log that was repaired or replaced.
-    for (let erasure = newest(); erasure !== this.through; erasure = newest()) {
+    for (let erasure = newest(); erasure !== this.#completed; erasure = newest()) {
       do await delay(timers, pauseMs, stopping);
       while (!stopping.aborted && !(this.#host.isOpen && (await eraser.eraseLog(erasure))));
       while (!stopping.aborted && !(await eraser.eraseRows()));
       if (stopping.aborted) return;
-      if (erasure > this.through && !this.#removeReplacedCopy()) continue;
-      this.through = erasure;
+      if (!this.#removeReplacedCopy()) continue;
+      this.#completed = erasure;
       this.#withFile((path) => replaceText(files, path, `${erasure}\n`, "unsynced"));
       log.log("store", `the databases that were dropped before entry ${erasure} are erased from this node's files`);
     }

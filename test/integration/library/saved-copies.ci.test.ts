@@ -1,0 +1,80 @@
+/** The copies that a node saves before it gives up its data, and what an erasure does to them. */
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { join, relative } from "node:path";
+import { expect, test, vi } from "vitest";
+import type { Database } from "../../../src/core/client/mod.ts";
+import { administer, EmbeddedFleet, freeAddress, shows } from "../../support/embedded-fleet.ts";
+import { isKnownPath } from "../../support/known-path.ts";
+
+vi.setConfig({ testTimeout: 120_000 });
+
+/** A voter with a read replica. Each tenant has a table `t` with rows that contain its secret. */
+async function startSite() {
+  const hubOptions = { raftAddr: await freeAddress() };
+  const started = await EmbeddedFleet.start(hubOptions);
+  const { fleet } = started;
+  let { hub } = started;
+  const member = {
+    nodeId: "till",
+    raftAddr: await freeAddress(),
+    join: [hubOptions.raftAddr],
+    clusterKey: fleet.path("key"),
+    level: "none",
+    raftNonVoter: true,
+  };
+  let replica = await fleet.node("till", member);
+  const path = (name: string): string => fleet.path(`till/${name}`);
+  const execute = (name: string, sql: string): Promise<Blob> => administer(hub, `/db/execute?db=${name}`, sql);
+  return {
+    fleet,
+    member,
+    path,
+    hub: (): Database => hub,
+    replica: (): Database => replica,
+    async startReplica(): Promise<void> {
+      replica = await fleet.node("till", member);
+    },
+    async create(name: string, secret = `SECRET-${name}`): Promise<void> {
+      await administer(hub, `/databases/${name}`, "{}");
+      await execute(name, `CREATE TABLE t AS SELECT '${secret}' AS x`);
+    },
+    async erase(name: string): Promise<void> {
+      await administer(hub, `/databases/${name}`, "", "DELETE");
+      await administer(hub, "/erase", "");
+    },
+    /** Writes a row to the default database, and waits until the replica has exactly these rows. */
+    async write(rows: string): Promise<void> {
+      await hub.execute("INSERT INTO t VALUES(?)", rows.split(" ").at(-1));
+      await shows(replica, rows);
+    },
+    takeImage: (): void => fleet.copy("hub", "image"),
+    async restoreHub(): Promise<void> {
+      await hub.close();
+      rmSync(fleet.path("hub"), { recursive: true });
+      fleet.copy("image", "hub");
+      hub = await fleet.hub("hub", hubOptions);
+    },
+    /** Returns the replica's files that contain a text. */
+    holders(text: string): readonly string[] {
+      const files = readdirSync(path(""), { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile())
+        .map((entry) => relative(path(""), join(entry.parentPath, entry.name)).replaceAll("\\", "/"));
+      expect(files.filter((name) => !isKnownPath(name))).toEqual([]);
+      // Reading the lock file would release the lock.
+      return files.filter((name) => name !== "lock/held" && readFileSync(path(name)).includes(text));
+    },
+  };
+}
+
+test("an erasure in the lost history doesn't count for the new one", async () => {
+  const site = await startSite();
+  for (const name of ["a", "b"]) await site.create(name);
+  site.takeImage();
+  for (let count = 0; count < 60; count++) await site.hub().execute("UPDATE t SET x = x || ''");
+  await site.erase("a");
+  await site.restoreHub();
+  await site.write("old new");
+  expect(site.holders("SECRET-b")).toContain("replaced.sqlite");
+  await site.erase("b");
+  expect(site.holders("SECRET-b")).toEqual([]);
+});
