@@ -1,6 +1,6 @@
 import { openClusterKeys, openCredentials } from "../auth/mod.ts";
 import { createHasher, done, failed, type Outcome } from "../base/mod.ts";
-import { removeFromOutside, setAside } from "../cluster/membership/mod.ts";
+import { lacksData, removeFromOutside, setAside } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { createNetwork } from "./network.ts";
@@ -19,6 +19,8 @@ export async function repairNode(
 ): Promise<Outcome<null>> {
   const { files, process: system } = ports;
   const { dataDir, join } = config;
+  // Opening the directory would create it.
+  if (lacksData(files, dataDir)) return failed(`there is nothing to repair in ${dataDir}`);
   const hasher = await createHasher();
   const keys = await openClusterKeys(ports, config, log);
   if (!keys.ok) return keys;
@@ -28,7 +30,6 @@ export async function repairNode(
   if (!credentials.ok) return credentials;
   const dir = await openDataDir(ports, config, hasher, log);
   if (!dir.ok) return dir;
-  if (files.list(dataDir).length === 0) return failed(`there is nothing to repair in ${dataDir}`);
   const { identity } = dir.value;
   const { id, clusterId } = identity;
   const network = createNetwork(ports, config, hasher, security.value, {

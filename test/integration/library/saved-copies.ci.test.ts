@@ -1,8 +1,11 @@
 /** The copies that a node saves before it gives up its data, and what an erasure does to them. */
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
+import { repairNode } from "../../../src/core/server/mod.ts";
+import { ports } from "../../../src/runtime/node/ports.ts";
+import { configOf } from "../../support/config-fixture.ts";
 import { administer, EmbeddedFleet, freeAddress, shows } from "../../support/embedded-fleet.ts";
 import { isKnownPath } from "../../support/known-path.ts";
 
@@ -27,7 +30,6 @@ async function startSite() {
   const execute = (name: string, sql: string): Promise<Blob> => administer(hub, `/db/execute?db=${name}`, sql);
   return {
     fleet,
-    member,
     path,
     hub: (): Database => hub,
     replica: (): Database => replica,
@@ -46,6 +48,11 @@ async function startSite() {
     async write(rows: string): Promise<void> {
       await hub.execute("INSERT INTO t VALUES(?)", rows.split(" ").at(-1));
       await shows(replica, rows);
+    },
+    repair(dir = fleet.path("till")) {
+      const flags = ["-node-id", "till", "-raft-addr", member.raftAddr, "-join", hubOptions.raftAddr];
+      const config = configOf([...flags, "-cluster-key", member.clusterKey], dir);
+      return repairNode(ports, config, { log: () => undefined }, new AbortController().signal);
     },
     takeImage: (): void => fleet.copy("hub", "image"),
     async restoreHub(): Promise<void> {
@@ -77,4 +84,11 @@ test("an erasure in the lost history doesn't count for the new one", async () =>
   expect(site.holders("SECRET-b")).toContain("replaced.sqlite");
   await site.erase("b");
   expect(site.holders("SECRET-b")).toEqual([]);
+});
+
+test("repair creates nothing at a mistyped path", async () => {
+  const site = await startSite();
+  const typo = site.fleet.path("tlil");
+  expect(await site.repair(typo)).toEqual({ ok: false, error: `there is nothing to repair in ${typo}` });
+  expect(existsSync(typo)).toBe(false);
 });

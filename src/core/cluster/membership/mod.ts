@@ -10,4 +10,4 @@ export { GracefulLeave } from "./leave.ts";
 export { MajoritySpace } from "./majority-space.ts";
 export { Membership } from "./membership.ts";
 export { MemberReaper } from "./reaper.ts";
-export { removeFromOutside, setAside } from "./repair.ts";
+export { lacksData, removeFromOutside, setAside } from "./repair.ts";

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../base/mod.ts";
+import { dataPaths, type NodeId } from "../../base/mod.ts";
 import type { PeerNetwork } from "../../peers/transport/mod.ts";
-import type { Files } from "../../ports/mod.ts";
+import { FileError, type Files } from "../../ports/mod.ts";
 import { callLeader } from "../../requests/forwarding/mod.ts";
 import { faultOf } from "./join-client.ts";
 
@@ -26,6 +26,16 @@ export async function removeFromOutside(
     if (result.type === "answered") return null;
   }
   return fault;
+}
+
+/** Returns whether a directory is missing or has no data of a node. An unreadable one may have some. */
+export function lacksData(files: Files, dir: string): boolean {
+  try {
+    return files.list(dir).every((name) => [null, "saved"].includes(dataPaths.kindOf("", name)));
+  } catch (error) {
+    if (error instanceof FileError) return false;
+    throw error;
+  }
 }
 
 /** Moves the contents of a data directory into a new subdirectory, and returns its path. Throws FileError. */
