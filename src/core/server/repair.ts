@@ -55,5 +55,7 @@ export async function repairNode(
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
     return failed(`failed to empty ${dataDir}: ${error.message}`);
+  } finally {
+    dir.value.unlock();
   }
 }

@@ -1,5 +1,5 @@
 /** The copies that a node saves before it gives up its data, and what an erasure does to them. */
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
@@ -28,8 +28,13 @@ async function startSite() {
   let replica = await fleet.node("till", member);
   const path = (name: string): string => fleet.path(`till/${name}`);
   const execute = (name: string, sql: string): Promise<Blob> => administer(hub, `/db/execute?db=${name}`, sql);
+  const files = (): readonly string[] =>
+    readdirSync(path(""), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map((entry) => relative(path(""), join(entry.parentPath, entry.name)).replaceAll("\\", "/"));
   return {
     fleet,
+    files,
     path,
     hub: (): Database => hub,
     replica: (): Database => replica,
@@ -63,12 +68,9 @@ async function startSite() {
     },
     /** Returns the replica's files that contain a text. */
     holders(text: string): readonly string[] {
-      const files = readdirSync(path(""), { recursive: true, withFileTypes: true })
-        .filter((entry) => entry.isFile())
-        .map((entry) => relative(path(""), join(entry.parentPath, entry.name)).replaceAll("\\", "/"));
-      expect(files.filter((name) => !isKnownPath(name))).toEqual([]);
+      expect(files().filter((name) => !isKnownPath(name))).toEqual([]);
       // Reading the lock file would release the lock.
-      return files.filter((name) => name !== "lock/held" && readFileSync(path(name)).includes(text));
+      return files().filter((name) => name !== "lock/held" && readFileSync(path(name)).includes(text));
     },
   };
 }
@@ -91,4 +93,17 @@ test("repair creates nothing at a mistyped path", async () => {
   const typo = site.fleet.path("tlil");
   expect(await site.repair(typo)).toEqual({ ok: false, error: `there is nothing to repair in ${typo}` });
   expect(existsSync(typo)).toBe(false);
+});
+
+test("repair moves all of a node's files, but no saved copy and no file of the operator", async () => {
+  const site = await startSite();
+  await site.replica().close();
+  mkdirSync(site.path("changes"), { recursive: true });
+  const rows = "changes/0000000000000001.rows";
+  for (const name of [rows, "replaced.sqlite", "notes.txt"]) writeFileSync(site.path(name), "");
+  expect(await site.repair()).toMatchObject({ ok: true });
+  expect(existsSync(site.path(`damaged-1/${rows}`))).toBe(true);
+  const left = site.files().filter((name) => !name.startsWith("damaged-1/"));
+  expect(left.sort()).toEqual(["lock/held", "notes.txt", "replaced.sqlite"]);
+  expect(await site.repair()).toMatchObject({ error: expect.stringContaining("nothing to repair") });
 });

@@ -1,6 +1,6 @@
 import { dataPaths, type NodeId } from "../../base/mod.ts";
 import type { PeerNetwork } from "../../peers/transport/mod.ts";
-import { FileError, type Files } from "../../ports/mod.ts";
+import { clearFiles, FileError, type Files } from "../../ports/mod.ts";
 import { callLeader } from "../../requests/forwarding/mod.ts";
 import { faultOf } from "./join-client.ts";
 
@@ -38,16 +38,12 @@ export function lacksData(files: Files, dir: string): boolean {
   }
 }
 
-/** Moves the contents of a data directory into a new subdirectory, and returns its path. Throws FileError. */
+/** Moves all files of the node, except its saved copies, into a new subdirectory, and returns its path. Throws FileError. */
 export function setAside(files: Files, dir: string): string {
   let number = 1;
   while (files.exists(`${dir}/damaged-${number}`)) number++;
   const place = `${dir}/damaged-${number}`;
-  for (const inner of ["", "/log", "/raft"]) {
-    files.makeDir(place + inner);
-    for (const name of files.list(dir + inner)) files.rename(`${dir}${inner}/${name}`, `${place}${inner}/${name}`);
-    files.syncDir(place + inner);
-    files.syncDir(dir + inner);
-  }
+  const kinds = ["log", "spare", "checkpoint", "image", "vote", "replacement", "identity", "mark", "local"] as const;
+  clearFiles(files, dir, kinds, { moveTo: place, deleting: ["spare"] });
   return place;
 }
