@@ -15,8 +15,6 @@ export const truncationFile = "truncation";
 export const snapshotFile = "snapshot";
 /** Records a database of another history, which replaces all data at the next start. */
 export const replacementFile = "replacement";
-/** The database that the last replacement has displaced, without `.sqlite`. */
-export const replacedName = "replaced";
 export const receiptsFile = "receipts";
 /** Records how much of the log is known to be committed. */
 export const commitMarkFile = "committed";
@@ -30,6 +28,15 @@ export const damagedDir = (dir: string): string => `${dir}/damaged`;
 
 /** Exists while `damagedDir` holds what the node itself has moved there. Otherwise that directory may be an operator's. */
 export const setAsideMark = (dir: string): string => `${dir}/raft/set-aside`;
+
+/** The names of saved copies, by what has made the node give them up. The last two are directories. */
+export const savedNames = {
+  replacement: /^replaced(?:-\d+)?\.sqlite$/,
+  recovery: /^before-recovery-[\da-f]+\.sqlite$/,
+  damage: /^damaged$/,
+  repair: /^damaged-\d+$/,
+} as const;
+export type SaveCause = keyof typeof savedNames;
 
 export type FileKind =
   /** The entries since the checkpoint, and the row changes of earlier ones. */
@@ -58,6 +65,9 @@ export type FileKind =
 export const directories = ["log", "changes", "", "raft", "lock"] as const;
 export type Directory = (typeof directories)[number];
 
+export const pathOf = (dataDir: string, directory: Directory): string =>
+  directory === "" ? dataDir : `${dataDir}/${directory}`;
+
 type Row = readonly [name: string | RegExp, kind: FileKind];
 
 /** The first row that matches a name applies. */
@@ -78,7 +88,8 @@ const layout: Record<Directory, readonly Row[]> = {
     [/^image-\d+\.(?:sqlite|sums)$/, "image"],
     [hardStateFile, "vote"],
     [replacementFile, "replacement"],
-    [/^(?:replaced|before-recovery-[\da-f]+)\.sqlite$/, "saved"],
+    [savedNames.replacement, "saved"],
+    [savedNames.recovery, "saved"],
     [/^(?:replaced|before-recovery)\.new$/, "local"],
     ["erased", "local"],
     ["maintenance", "local"],

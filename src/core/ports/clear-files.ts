@@ -17,10 +17,10 @@ export function clearFiles(files: Files, dataDir: string, kinds: Kinds, disposal
     return kind !== null && some.includes(kind);
   };
   const namesIn = (directory: dataPaths.Directory): readonly string[] =>
-    files.list(pathOf(dataDir, directory)).filter((name) => isAmong(kinds, directory, name));
+    files.list(dataPaths.pathOf(dataDir, directory)).filter((name) => isAmong(kinds, directory, name));
   if (disposal === "delete") {
-    for (const directory of directories.filter((one) => files.exists(pathOf(dataDir, one)))) {
-      const from = pathOf(dataDir, directory);
+    for (const directory of directories.filter((one) => files.exists(dataPaths.pathOf(dataDir, one)))) {
+      const from = dataPaths.pathOf(dataDir, directory);
       for (const name of namesIn(directory)) files.remove(`${from}/${name}`);
       files.syncDir(from);
     }
@@ -29,8 +29,8 @@ export function clearFiles(files: Files, dataDir: string, kinds: Kinds, disposal
   for (const directory of directories) {
     const names = namesIn(directory);
     if (names.length === 0) continue;
-    const from = pathOf(dataDir, directory);
-    const to = pathOf(disposal.moveTo, directory);
+    const from = dataPaths.pathOf(dataDir, directory);
+    const to = dataPaths.pathOf(disposal.moveTo, directory);
     files.makeDir(to);
     for (const name of names) {
       if (isAmong(disposal.deleting, directory, name)) files.remove(`${from}/${name}`);
@@ -40,6 +40,3 @@ export function clearFiles(files: Files, dataDir: string, kinds: Kinds, disposal
     files.syncDir(from);
   }
 }
-
-const pathOf = (dataDir: string, directory: dataPaths.Directory): string =>
-  directory === "" ? dataDir : `${dataDir}/${directory}`;

@@ -1,12 +1,13 @@
 /** The copies that a node saves before it gives up its data, and what an erasure does to them. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { repairNode } from "../../../src/core/server/mod.ts";
 import { ports } from "../../../src/runtime/node/ports.ts";
 import { configOf } from "../../support/config-fixture.ts";
-import { administer, EmbeddedFleet, freeAddress, shows } from "../../support/embedded-fleet.ts";
+import { administer, allRows, EmbeddedFleet, freeAddress, shows } from "../../support/embedded-fleet.ts";
 import { isKnownPath } from "../../support/known-path.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -59,6 +60,19 @@ async function startSite() {
       const config = configOf([...flags, "-cluster-key", member.clusterKey], dir);
       return repairNode(ports, config, { log: () => undefined }, new AbortController().signal);
     },
+    /** Opens a saved copy with plain SQLite, checks it, and returns the first value of a query. */
+    valueIn(name: string, sql: string): unknown {
+      const copy = new DatabaseSync(path(name), { readOnly: true });
+      try {
+        expect(copy.prepare("PRAGMA integrity_check").all()).toEqual([{ integrity_check: "ok" }]);
+        return Object.values(copy.prepare(sql).get() ?? {})[0];
+      } finally {
+        copy.close();
+      }
+    },
+    async savedCopies(): Promise<unknown> {
+      return JSON.parse(await (await administer(replica, "/status")).text()).store.saved_copies;
+    },
     takeImage: (): void => fleet.copy("hub", "image"),
     async restoreHub(): Promise<void> {
       await hub.close();
@@ -106,4 +120,22 @@ test("repair moves all of a node's files, but no saved copy and no file of the o
   const left = site.files().filter((name) => !name.startsWith("damaged-1/"));
   expect(left.sort()).toEqual(["lock/held", "notes.txt", "replaced.sqlite"]);
   expect(await site.repair()).toMatchObject({ error: expect.stringContaining("nothing to repair") });
+});
+
+test("a second restore keeps the first copy, and /status lists both", async () => {
+  const site = await startSite();
+  site.takeImage();
+  await site.write("old lost");
+  for (const row of ["first", "second"]) {
+    await site.restoreHub();
+    await site.write(`old ${row}`);
+  }
+  expect(site.valueIn("replaced-1.sqlite", allRows)).toBe("old lost");
+  expect(site.valueIn("replaced.sqlite", allRows)).toBe("old first");
+  const listed = (name: string): object => ({
+    path: expect.stringContaining(name),
+    cause: "replacement",
+    size: readFileSync(site.path(name)).length,
+  });
+  await expect.poll(() => site.savedCopies()).toEqual([listed("replaced-1.sqlite"), listed("replaced.sqlite")]);
 });

@@ -29,7 +29,7 @@ import { HistoryCheck } from "./history-check.ts";
 import { leaveMark } from "./marks.ts";
 import { notOpen, Replacement } from "./replacement.ts";
 import { markDamaged, mayVote, ReplicaRecord } from "./replica-record.ts";
-import { hasSurvivorCopy, saveSurvivorCopy } from "./survivor-copy.ts";
+import { hasSurvivorCopy, saveDatabase } from "./saved-copies.ts";
 
 export interface CopyKeeperOptions {
   readonly ports: Pick<RuntimePorts, "files" | "clock" | "timers">;
@@ -202,7 +202,7 @@ export class CopyKeeper {
     const index = host.node.commitIndex;
     this.#change({ type: "save-began" });
     try {
-      const path = await saveSurvivorCopy(host.snapshots, ports.files, config.dataDir);
+      const path = await saveDatabase(host.snapshots, ports.files, config.dataDir, "recovery");
       log.log(
         "store",
         `${risk}. This node's database is saved as ${path}: check it for missing writes, then delete it`,

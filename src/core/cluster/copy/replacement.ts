@@ -4,7 +4,7 @@
  * The node keeps serving its copy while it downloads the pages that differ. It then saves the old database, which may have writes that
  * no other node has, stages the new one (`stageReplacement`), and has itself restarted.
  */
-import { dataPaths, messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
+import { messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
 import type { EntryId } from "../../consensus/raft/mod.ts";
 import { delay, isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { FetchedSnapshot } from "../replication/mod.ts";
@@ -82,7 +82,7 @@ export class Replacement {
     let notice = "the disk has no room to keep the database that this node replaces";
     try {
       if (roomBytes >= databaseBytes) {
-        const path = await saveDatabase(snapshots, ports.files, config.dataDir, dataPaths.replacedName);
+        const path = await saveDatabase(snapshots, ports.files, config.dataDir, "replacement");
         notice = `the database that this node replaces is saved as ${path}: check it for missing writes, then delete it`;
       }
     } catch (error) {

@@ -1,21 +1,49 @@
-import { present } from "../../base/mod.ts";
+/**
+ * The copies that a node keeps when it gives up its data, and the rules for each kind.
+ *
+ * A copy may have the only trace of acknowledged writes, so no copy ever replaces another, and only the operator or an erasure deletes
+ * one. `data-paths.ts` has the patterns of their names.
+ */
+import { dataPaths, present } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
+/** A SQLite file, which the node has written from its own sound database. */
+interface FileRule {
+  readonly form: "file";
+  readonly stem: string;
+  /** `newest`: the newest copy has the plain name, and earlier ones get a number. `checksum`: copies differ in their names. */
+  readonly naming: "newest" | "checksum";
+}
+
+/** The files of a damaged node, moved into a directory as they were. */
+interface DirectoryRule {
+  readonly form: "directory";
+}
+
+const savedCopyRules = {
+  replacement: { form: "file", stem: "replaced", naming: "newest" },
+  recovery: { form: "file", stem: "before-recovery", naming: "checksum" },
+  damage: { form: "directory" },
+  repair: { form: "directory" },
+} as const satisfies Record<dataPaths.SaveCause, FileRule | DirectoryRule>;
+
 const chunkBytes = 1024 * 1024;
 
-/** Durably saves this node's database as an SQLite file, in place of any with the same name. Resolves to its path. */
+/** Durably saves this node's database as a SQLite file. Resolves to its path. Throws FileError. */
 export async function saveDatabase(
   snapshots: SnapshotServer,
   files: Files,
   dataDir: string,
-  name: string,
-  suffixOf: (checksum: bigint) => string = () => "",
+  cause: "replacement" | "recovery",
 ): Promise<string> {
-  const scratch = `${dataDir}/${name}.new`;
+  const { stem, naming } = savedCopyRules[cause];
+  // This comes first, so that an erasure which is rewriting the earlier copy finds it gone long before its name is in use again.
+  if (naming === "newest") numberEarlierCopy(files, dataDir, stem);
+  const scratch = `${dataDir}/${stem}.new`;
   const snapshot = present(snapshots.open(), "a snapshot is available");
   const { pageCount, pageSize, checksum } = snapshot;
-  const path = `${dataDir}/${name}${suffixOf(checksum)}.sqlite`;
+  const path = `${dataDir}/${stem}${naming === "checksum" ? `-${checksum.toString(16)}` : ""}.sqlite`;
   const file = files.open(scratch, "create");
   try {
     file.truncate(0);
@@ -34,4 +62,16 @@ export async function saveDatabase(
     file.close();
     files.remove(scratch);
   }
+}
+
+export const hasSurvivorCopy = (files: Files, dataDir: string): boolean =>
+  files.list(dataDir).some((name) => dataPaths.savedNames.recovery.test(name));
+
+/** The numbers rise with time, even if the operator has deleted some copies. */
+function numberEarlierCopy(files: Files, dataDir: string, stem: string): void {
+  const names = files.list(dataDir);
+  if (!names.includes(`${stem}.sqlite`)) return;
+  const numbered = new RegExp(`^${stem}-(\\d{1,9})\\.sqlite$`);
+  const last = names.reduce((max, name) => Math.max(max, Number(numbered.exec(name)?.[1] ?? 0)), 0);
+  files.rename(`${dataDir}/${stem}.sqlite`, `${dataDir}/${stem}-${last + 1}.sqlite`);
 }

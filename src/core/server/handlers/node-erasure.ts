@@ -1,4 +1,4 @@
-import { dataPaths, type LogIndex, logIndex } from "../../base/mod.ts";
+import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { lacksAbility, type NodeAddress } from "../../peers/wire/mod.ts";
 import { delay, FileError, type Files, type Logger, readText, replaceText, type Timers } from "../../ports/mod.ts";
@@ -100,7 +100,7 @@ export class NodeErasure {
   /** That copy may contain the dropped databases. Returns false if it is still there. */
   #removeReplacedCopy(): boolean {
     const { files, dir, log } = this.#ports;
-    const path = `${dir}/${dataPaths.replacedName}.sqlite`;
+    const path = `${dir}/replaced.sqlite`;
     try {
       if (!files.exists(path)) return true;
       files.remove(path);

@@ -10,6 +10,11 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
   const { commitIndex } = host.node;
   const diskFull = host.disk.reason ?? host.disk.downloadError;
   const leader = hasBegun ? host.cluster.shown.leader : null;
+  const savedCopies = sizes.savedCopies.map(({ name, cause, sizeBytes }) => ({
+    path: `${config.dataDir}/${name}`,
+    cause,
+    size: sizeBytes,
+  }));
   return {
     addr: config.raftAdvertised.text,
     apply_timeout: goDuration(config.applyTimeoutMs),
@@ -44,6 +49,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
     ready: hasBegun && host.cluster.leaderMember !== null,
     reap_read_only_timeout: goDuration(config.reapReadOnlyTimeoutMs),
     reap_timeout: goDuration(config.reapTimeoutMs),
+    ...(savedCopies.length === 0 ? {} : { saved_copies: savedCopies }),
     snapshot_interval: goDuration(config.checkpointIntervalMs),
     snapshot_store: {
       dir: config.dataDir,

@@ -20,7 +20,7 @@ import {
 import { LtxWriter } from "../ltx/mod.ts";
 import { encodePageChunk } from "../pages/mod.ts";
 import type { BackgroundData, FromBackground, MessageHandlers, ThreadPorts, ToBackground } from "../work/mod.ts";
-import { beginCancelToken, declaredBytes, ImageNames, RequestLimit, uploadName } from "../work/mod.ts";
+import { beginCancelToken, declaredBytes, ImageNames, listSavedCopies, RequestLimit, uploadName } from "../work/mod.ts";
 import { BackgroundFetches } from "./background-fetches.ts";
 import { type CheckedPages, checkImage } from "./image-check.ts";
 
@@ -105,7 +105,13 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       const dirBytes = logBytes + changeBytes + sizeOf(dir) + sizeOf(`${dir}/raft`);
       const databaseBytes = sizeOfFile(`${dir}/${base}`);
       const databaseModifiedMs = files.modifiedMs(`${dir}/${base}`);
-      post({ type: "measured", sizes: { dirBytes, databaseBytes, databaseModifiedMs, logBytes, changeBytes } });
+      const savedCopies = listSavedCopies(files, dir).map(({ name, cause, paths }) => ({
+        name,
+        cause,
+        sizeBytes: paths.reduce((sum, path) => sum + sizeOfFile(`${dir}/${path}`), 0),
+      }));
+      const sizes = { dirBytes, databaseBytes, databaseModifiedMs, logBytes, changeBytes, savedCopies };
+      post({ type: "measured", sizes });
     },
   };
 }

@@ -12,7 +12,14 @@ export class DataDirSizes {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #measure: () => void;
-  newest: DirSizes = { dirBytes: 0, databaseBytes: 0, databaseModifiedMs: 0, logBytes: 0, changeBytes: 0 };
+  newest: DirSizes = {
+    dirBytes: 0,
+    databaseBytes: 0,
+    databaseModifiedMs: 0,
+    logBytes: 0,
+    changeBytes: 0,
+    savedCopies: [],
+  };
   #measuredMs = Number.NEGATIVE_INFINITY;
   /** Pending callers of `current`, who all share one measurement. */
   readonly #waiting: (() => void)[] = [];

@@ -6,6 +6,7 @@ import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
+import type { SavedCopy } from "./saved-files.ts";
 import type { DataDirectory, SqliteData } from "./thread-data.ts";
 
 export interface BackgroundData extends SqliteData, DataDirectory {
@@ -23,6 +24,7 @@ export interface DirSizes {
   readonly logBytes: number;
   /** Size of the archive of row changes. */
   readonly changeBytes: number;
+  readonly savedCopies: readonly (Pick<SavedCopy, "name" | "cause"> & { readonly sizeBytes: number })[];
 }
 
 /** Messages to the background thread: slow jobs that need no connection to the live database. */
