@@ -177,8 +177,9 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/inspection",
       "storage/work",
       "sql/results",
+      "storage/log",
     ],
-    types: ["storage/log"],
+    types: ["sql/request"],
   },
   "storage/workers": {
     modules: [
@@ -458,6 +459,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "server/handlers": {
     modules: [
+      "cluster/copy",
       "base",
       "base/streams",
       "ports",

@@ -193,9 +193,10 @@ export class FaultyFiles implements Files {
     inode.modifiedMs = timeMs;
   }
 
-  list(dir: string): readonly string[] {
+  list(dir: string, kind?: "directories"): readonly string[] {
     const names: string[] = [];
-    for (const path of this.#names.keys()) if (dirOf(path) === dir) names.push(path.slice(path.lastIndexOf("/") + 1));
+    for (const path of kind === "directories" ? this.#dirs : this.#names.keys())
+      if (dirOf(path) === dir) names.push(path.slice(path.lastIndexOf("/") + 1));
     return names.sort();
   }
 

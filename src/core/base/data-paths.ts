@@ -18,6 +18,12 @@ export const replacementFile = "replacement";
 export const receiptsFile = "receipts";
 /** Records how much of the log is known to be committed. */
 export const commitMarkFile = "committed";
+/** The indexes of the last erasures that the node has completed, one in each line and the newest first. */
+export const erasuresFile = "erased";
+/** The identities of the databases that only saved copies have, although they were never dropped. */
+export const lostDatabasesFile = "lost-databases";
+/** A saved copy while dropped databases are erased from it. */
+export const erasureDraftFile = "erasure.tmp";
 export const logDir = (dir: string): string => `${dir}/log`;
 
 /** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
@@ -90,8 +96,10 @@ const layout: Record<Directory, readonly Row[]> = {
     [replacementFile, "replacement"],
     [savedNames.replacement, "saved"],
     [savedNames.recovery, "saved"],
+    [lostDatabasesFile, "saved"],
     [/^(?:replaced|before-recovery)\.new$/, "local"],
-    ["erased", "local"],
+    [erasuresFile, "local"],
+    [erasureDraftFile, "local"],
     ["maintenance", "local"],
     [/^reserve(?:-spent|\.tmp)?$/, "local"],
     [/^(?:fetch|pending|pending-quick|temporary-[\da-f]+)\.tmp$/, "local"],

@@ -40,8 +40,8 @@ export class OwnedFiles implements Files {
     this.#files.setModified(path, timeMs);
   }
 
-  list(dir: string): readonly string[] {
-    return this.#files.list(dir);
+  list(dir: string, kind?: "directories"): readonly string[] {
+    return this.#files.list(dir, kind);
   }
 
   remove(path: string): void {

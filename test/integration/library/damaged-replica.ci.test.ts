@@ -133,17 +133,6 @@ test("a newer format is no damage", async () => {
   expect(existsSync(path("damaged"))).toBe(false);
 });
 
-test("an erasure deletes the copy that a member has kept", async () => {
-  const { hub, start, path } = await setUp("replica");
-  writeFileSync(path("replaced.sqlite"), "");
-  await start();
-  await administer(hub, "/databases/shop", "{}");
-  await administer(hub, "/databases/shop", "", "DELETE");
-  expect(existsSync(path("replaced.sqlite"))).toBe(true);
-  await administer(hub, "/erase", "");
-  expect(existsSync(path("replaced.sqlite"))).toBe(false);
-});
-
 variant("a contradicted guest catches up although its disk fills while it saves the old copy", async () => {
   const { fleet, hub, hubOptions, path } = await setUp("guest");
   const { files } = ports;

@@ -12,6 +12,9 @@ import { isKnownPath } from "../../support/known-path.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
+const numbers = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)";
+const allNames = "SELECT group_concat(name, ' ' ORDER BY name) FROM sqlite_databases";
+
 /** A voter with a read replica. Each tenant has a table `t` with rows that contain its secret. */
 async function startSite() {
   const hubOptions = { raftAddr: await freeAddress() };
@@ -28,7 +31,8 @@ async function startSite() {
   };
   let replica = await fleet.node("till", member);
   const path = (name: string): string => fleet.path(`till/${name}`);
-  const execute = (name: string, sql: string): Promise<Blob> => administer(hub, `/db/execute?db=${name}`, sql);
+  const execute = async (name: string, sql: string): Promise<void> =>
+    expect(await (await administer(hub, `/db/execute?db=${name}`, sql)).text()).not.toContain("error");
   const files = (): readonly string[] =>
     readdirSync(path(""), { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
@@ -36,6 +40,7 @@ async function startSite() {
   return {
     fleet,
     files,
+    execute,
     path,
     hub: (): Database => hub,
     replica: (): Database => replica,
@@ -44,7 +49,7 @@ async function startSite() {
     },
     async create(name: string, secret = `SECRET-${name}`): Promise<void> {
       await administer(hub, `/databases/${name}`, "{}");
-      await execute(name, `CREATE TABLE t AS SELECT '${secret}' AS x`);
+      await execute(name, `CREATE TABLE t AS ${numbers} SELECT '${secret}' AS x FROM s`);
     },
     async erase(name: string): Promise<void> {
       await administer(hub, `/databases/${name}`, "", "DELETE");
@@ -52,7 +57,7 @@ async function startSite() {
     },
     /** Writes a row to the default database, and waits until the replica has exactly these rows. */
     async write(rows: string): Promise<void> {
-      await hub.execute("INSERT INTO t VALUES(?)", rows.split(" ").at(-1));
+      await hub.execute("INSERT INTO t VALUES(?)", rows.split(" ").at(-1) ?? "");
       await shows(replica, rows);
     },
     repair(dir = fleet.path("till")) {
@@ -74,8 +79,11 @@ async function startSite() {
       return JSON.parse(await (await administer(replica, "/status")).text()).store.saved_copies;
     },
     takeImage: (): void => fleet.copy("hub", "image"),
-    async restoreHub(): Promise<void> {
+    async restoreHub(replicaState: "running" | "stopped" = "running"): Promise<void> {
       await hub.close();
+      // No real restore is over before the replica has missed its leader.
+      if (replicaState === "running")
+        await expect.poll(async () => (await replica.copyStatus()).hasLeader, { timeout: 30_000 }).toBe(false);
       rmSync(fleet.path("hub"), { recursive: true });
       fleet.copy("image", "hub");
       hub = await fleet.hub("hub", hubOptions);
@@ -138,4 +146,80 @@ test("a second restore keeps the first copy, and /status lists both", async () =
     size: readFileSync(site.path(name)).length,
   });
   await expect.poll(() => site.savedCopies()).toEqual([listed("replaced-1.sqlite"), listed("replaced.sqlite")]);
+});
+
+test("an erasure takes only the dropped databases out of each copy", async () => {
+  const site = await startSite();
+  for (const name of ["early", "dropped", "renamed", "reused", "template"]) await site.create(name);
+  await administer(site.hub(), "/databases/clone?from=template", "{}");
+  await site.execute("clone", "UPDATE t SET x = 'SECRET-clone' WHERE rowid % 2");
+  await site.erase("early");
+  site.takeImage();
+  await site.create("lost");
+  await site.create("brief");
+  await site.erase("brief");
+  await site.write("old lost");
+  for (const row of ["first", "second"]) {
+    await site.restoreHub();
+    await site.write(`old ${row}`);
+  }
+  await administer(site.hub(), "/databases/renamed", '{"name": "moved"}', "PATCH");
+  for (const name of ["reused", "clone", "dropped"]) await administer(site.hub(), `/databases/${name}`, "", "DELETE");
+  await site.create("reused", "NEW-TENANT");
+  await site.create("renamed", "NEW-TENANT");
+  await site.erase("renamed");
+  for (const name of ["dropped", "reused", "clone"]) expect(site.holders(`SECRET-${name}`), name).toEqual([]);
+  expect(site.valueIn("replaced-1.sqlite", allNames)).toBe("lost renamed template");
+  expect(site.valueIn("replaced.sqlite", allNames)).toBe("renamed template");
+  expect(site.valueIn("replaced-1.sqlite", allRows)).toBe("old lost");
+  expect(site.fleet.lines.join()).toMatch(/replaced-1.sqlite has databases that the cluster has lost.*: lost/);
+  await administer(site.hub(), "/db/load", new Blob([readFileSync(site.path("replaced-1.sqlite"))]));
+  const query = encodeURIComponent("SELECT x, count(*) FROM t GROUP BY x");
+  for (const name of ["lost", "template"]) {
+    const rows = await administer(site.hub(), `/db/query?db=${name}&q=${query}`);
+    expect(await rows.text()).toContain(`[["SECRET-${name}",3000]]`);
+  }
+});
+
+test("a database that was dropped while the replica was away is erased from the copy that it saves later", async () => {
+  const site = await startSite();
+  for (const name of ["a", "b"]) await site.create(name);
+  site.takeImage();
+  await site.write("old lost");
+  await site.replica().close();
+  await site.restoreHub("stopped");
+  await administer(site.hub(), "/databases/b", "", "DELETE");
+  await site.startReplica();
+  await site.write("old new");
+  await administer(site.hub(), "/erase", "");
+  expect(site.holders("SECRET-b")).toEqual([]);
+  expect(site.valueIn("replaced.sqlite", allNames)).toBe("a");
+});
+
+test("an erasure reaches a survivor's copy, and deletes a copy that is corrupt", async () => {
+  const site = await startSite();
+  for (const name of ["a", "b"]) await site.create(name);
+  const backup = Buffer.from(await (await administer(site.hub(), "/db/backup")).arrayBuffer());
+  writeFileSync(site.path("before-recovery-1f.sqlite"), backup);
+  writeFileSync(site.path("replaced.sqlite"), backup.fill(7, 100, 4096));
+  await site.erase("b");
+  expect(site.holders("SECRET-b")).toEqual([]);
+  expect(site.valueIn("before-recovery-1f.sqlite", allNames)).toBe("a");
+  expect(site.fleet.lines.join()).toContain("replaced.sqlite is deleted");
+});
+
+test("the files of a repaired node stay until the first erasure that they lack", async () => {
+  const site = await startSite();
+  for (const name of ["a", "b"]) await site.create(name);
+  await site.erase("a");
+  await site.replica().close();
+  await site.repair();
+  site.fleet.lines.length = 0;
+  await site.startReplica();
+  await expect.poll(() => site.fleet.lines.join("\n"), { timeout: 30_000 }).toMatch(/^till .* are erased/m);
+  await expect.poll(() => site.savedCopies()).toMatchObject([{ cause: "repair" }]);
+  expect(site.holders("SECRET-b")).toContain("damaged-1/db.sqlite");
+  await site.erase("b");
+  expect(site.holders("SECRET-b")).toEqual([]);
+  await expect.poll(() => site.savedCopies(), { timeout: 30_000 }).toBeUndefined();
 });

@@ -90,9 +90,9 @@ export class ProcessFiles implements Files {
     this.#disk.setModified(path, timeMs);
   }
 
-  list(dir: string): readonly string[] {
+  list(dir: string, kind?: "directories"): readonly string[] {
     this.#look(0, true);
-    return this.#disk.list(dir);
+    return this.#disk.list(dir, kind);
   }
 
   remove(path: string): void {

@@ -8,25 +8,27 @@ import { dataPaths, present } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
-/** A SQLite file, which the node has written from its own sound database. */
-interface FileRule {
-  readonly form: "file";
-  readonly stem: string;
-  /** `newest`: the newest copy has the plain name, and earlier ones get a number. `checksum`: copies differ in their names. */
-  readonly naming: "newest" | "checksum";
+interface SavedCopyRule {
+  /**
+   * How the node names a SQLite file that it writes. With `newest`, the newest copy has the plain name, and earlier ones get a number.
+   * Null for a directory, into which the files of a damaged node were moved as they were.
+   */
+  readonly file: { readonly stem: string; readonly naming: "newest" | "checksum" } | null;
+  /**
+   * `rewrite` takes the dropped databases out. `delete` is for files that can't be read reliably. `none` is for data that the node deletes
+   * anyway before it can complete an erasure.
+   */
+  readonly erasure: "rewrite" | "delete" | "none";
+  /** Whether the node may go on with the history of the copy, so that its checkpoint can be an earlier state of that copy. */
+  readonly mayBeAhead: boolean;
 }
 
-/** The files of a damaged node, moved into a directory as they were. */
-interface DirectoryRule {
-  readonly form: "directory";
-}
-
-const savedCopyRules = {
-  replacement: { form: "file", stem: "replaced", naming: "newest" },
-  recovery: { form: "file", stem: "before-recovery", naming: "checksum" },
-  damage: { form: "directory" },
-  repair: { form: "directory" },
-} as const satisfies Record<dataPaths.SaveCause, FileRule | DirectoryRule>;
+export const savedCopyRules = {
+  replacement: { file: { stem: "replaced", naming: "newest" }, erasure: "rewrite", mayBeAhead: false },
+  recovery: { file: { stem: "before-recovery", naming: "checksum" }, erasure: "rewrite", mayBeAhead: true },
+  damage: { file: null, erasure: "none", mayBeAhead: false },
+  repair: { file: null, erasure: "delete", mayBeAhead: false },
+} as const satisfies Record<dataPaths.SaveCause, SavedCopyRule>;
 
 const chunkBytes = 1024 * 1024;
 
@@ -37,7 +39,7 @@ export async function saveDatabase(
   dataDir: string,
   cause: "replacement" | "recovery",
 ): Promise<string> {
-  const { stem, naming } = savedCopyRules[cause];
+  const { stem, naming } = savedCopyRules[cause].file;
   // This comes first, so that an erasure which is rewriting the earlier copy finds it gone long before its name is in use again.
   if (naming === "newest") numberEarlierCopy(files, dataDir, stem);
   const scratch = `${dataDir}/${stem}.new`;

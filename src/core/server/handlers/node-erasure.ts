@@ -1,15 +1,19 @@
-import { type LogIndex, logIndex } from "../../base/mod.ts";
+import { dataPaths, type LogIndex, logIndex } from "../../base/mod.ts";
+import { CopyErasure, readErasures } from "../../cluster/copy/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { lacksAbility, type NodeAddress } from "../../peers/wire/mod.ts";
-import { delay, FileError, type Files, type Logger, readText, replaceText, type Timers } from "../../ports/mod.ts";
+import { delay, FileError, type Files, type Logger, replaceText, type Timers } from "../../ports/mod.ts";
 
 /** Delay before each attempt. The first one lets followers receive the entries that are about to be compacted. */
 const pauseMs = 250;
 const askMsMax = 2_000;
-/** Persists `#completed`, so that a node doesn't repeat the last erasure at every start. */
-const fileName = "erased";
+/** A node that is given a history with an older erasure than these can't tell that it has completed that one. */
+const rememberedMax = 500;
 
-type ErasingHost = Pick<NodeHost, "cluster" | "store" | "network" | "eraser" | "isOpen">;
+type ErasingHost = Pick<
+  NodeHost,
+  "cluster" | "node" | "store" | "network" | "eraser" | "isOpen" | "roomBytes" | "dispatch"
+>;
 
 interface ErasurePorts {
   readonly timers: Timers;
@@ -25,20 +29,24 @@ interface ErasurePorts {
 export class NodeErasure {
   readonly #host: ErasingHost;
   readonly #ports: ErasurePorts;
-  /** The last `ClusterSettings.erasure` that this node has completed. It may belong to a history that the node has given up since. */
-  #completed = logIndex(0);
+  readonly #copies: CopyErasure;
+  /** The last erasures that this node has completed, the newest first. Until `#review`, some may belong to a history that it has given up. */
+  #completed: readonly LogIndex[] = [];
+  /** `SettingsHistory.restarts` at the last review. */
+  #reviewedAt: number | null = null;
   #isWatching = false;
   #isRunning = false;
 
   constructor(host: ErasingHost, ports: ErasurePorts) {
     this.#host = host;
     this.#ports = ports;
+    this.#copies = new CopyErasure(host, ports);
     host.cluster.watch(() => this.#watch());
   }
 
   /** The last erasure that this node has completed in its present history. */
   get through(): LogIndex {
-    return this.#isWatching && this.#completed <= this.#newest ? this.#completed : logIndex(0);
+    return this.#completed.find((erasure) => erasure <= this.#newest) ?? logIndex(0);
   }
 
   /** Whether this node has completed the newest erasure that it knows of. */
@@ -70,55 +78,66 @@ export class NodeErasure {
   #watch(): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
-    this.#withFile((path) => {
-      this.#completed = logIndex(Number(/^\d{1,15}/.exec(readText(this.#ports.files, path) ?? "") ?? 0));
+    ignoringFileErrors(() => {
+      this.#completed = readErasures(this.#ports.files, this.#ports.dir);
     });
     this.#host.store.settings.watch(() => void this.#run());
     void this.#run();
   }
 
   async #run(): Promise<void> {
-    const { store, eraser } = this.#host;
-    const { timers, files, log, stopping } = this.#ports;
-    const newest = (): LogIndex => store.settings.current.erasure ?? this.#completed;
+    const { timers, stopping } = this.#ports;
+    const needsReview = (): boolean => this.#reviewedAt !== this.#host.store.settings.restarts;
     if (this.#isRunning) return;
     this.#isRunning = true;
-    // Compare for inequality, because the saved index may be ahead of a log that was repaired or replaced.
-    for (let erasure = newest(); erasure !== this.#completed; erasure = newest()) {
-      do await delay(timers, pauseMs, stopping);
-      while (!stopping.aborted && !(this.#host.isOpen && (await eraser.eraseLog(erasure))));
-      while (!stopping.aborted && !(await eraser.eraseRows()));
-      if (stopping.aborted) return;
-      if (!this.#removeReplacedCopy()) continue;
-      this.#completed = erasure;
-      this.#withFile((path) => replaceText(files, path, `${erasure}\n`, "unsynced"));
-      log.log("store", `the databases that were dropped before entry ${erasure} are erased from this node's files`);
+    while (!stopping.aborted && (needsReview() || !this.isDone)) {
+      if (needsReview()) await this.#review();
+      if (!needsReview() && this.isDone) break;
+      await delay(timers, pauseMs, stopping);
+      if (!needsReview() && !this.isDone) await this.#erase(this.#newest);
     }
     this.#isRunning = false;
   }
 
-  /** That copy may contain the dropped databases. Returns false if it is still there. */
-  #removeReplacedCopy(): boolean {
-    const { files, dir, log } = this.#ports;
-    const path = `${dir}/replaced.sqlite`;
-    try {
-      if (!files.exists(path)) return true;
-      files.remove(path);
-      files.syncDir(dir);
-      log.log("store", `${path} is deleted, because it may contain databases that have to be erased`);
-      return true;
-    } catch (error) {
-      if (error instanceof FileError) return false;
-      throw error;
-    }
+  /** Runs after a start and after a snapshot, because either may have brought another history. */
+  async #review(): Promise<void> {
+    const { store, node } = this.#host;
+    const { restarts } = store.settings;
+    if (!(await this.#copies.noteLost(this.#completed))) return;
+    // A node without data doesn't know its history yet.
+    if (node.commitIndex === 0 && this.#completed.length > 0) return;
+    this.#reviewedAt = restarts;
+    const own = this.#completed.filter((erasure) => erasure <= this.#newest);
+    if (own.length < this.#completed.length) this.#remember(own);
   }
 
-  /** Ignores file errors, since at worst the node repeats an erasure. */
-  #withFile(use: (path: string) => void): void {
-    try {
-      use(`${this.#ports.dir}/${fileName}`);
-    } catch (error) {
-      if (!(error instanceof FileError)) throw error;
-    }
+  async #erase(erasure: LogIndex): Promise<void> {
+    const { eraser } = this.#host;
+    const { timers, log, stopping } = this.#ports;
+    const repeat = async (attempt: () => Promise<boolean>): Promise<void> => {
+      while (!stopping.aborted && !(this.#host.isOpen && (await attempt()))) await delay(timers, pauseMs, stopping);
+    };
+    await repeat(() => eraser.eraseLog(erasure));
+    while (!stopping.aborted && !(await eraser.eraseRows()));
+    await repeat(() => this.#copies.erase(erasure));
+    if (stopping.aborted) return;
+    this.#remember([erasure, ...this.#completed.filter((earlier) => earlier < erasure)].slice(0, rememberedMax));
+    log.log("store", `the databases that were dropped before entry ${erasure} are erased from this node's files`);
+  }
+
+  #remember(completed: readonly LogIndex[]): void {
+    const { files, dir } = this.#ports;
+    this.#completed = completed;
+    const text = completed.map((erasure) => `${erasure}\n`).join("");
+    ignoringFileErrors(() => replaceText(files, `${dir}/${dataPaths.erasuresFile}`, text, "unsynced"));
+  }
+}
+
+/** At worst, the node repeats an erasure. */
+function ignoringFileErrors(act: () => void): void {
+  try {
+    act();
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
   }
 }

@@ -22,6 +22,7 @@ import { encodePageChunk } from "../pages/mod.ts";
 import type { BackgroundData, FromBackground, MessageHandlers, ThreadPorts, ToBackground } from "../work/mod.ts";
 import { beginCancelToken, declaredBytes, ImageNames, listSavedCopies, RequestLimit, uploadName } from "../work/mod.ts";
 import { BackgroundFetches } from "./background-fetches.ts";
+import { CopyEraser } from "./copy-eraser.ts";
 import { type CheckedPages, checkImage } from "./image-check.ts";
 
 type BackgroundParts = BackgroundData & ThreadPorts<FromBackground>;
@@ -33,6 +34,7 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
   const { files, dir, hasher, post } = parts;
   const imageNames = new ImageNames();
   const fetches = new BackgroundFetches(parts, imageNames);
+  const copies = new CopyEraser(parts);
   const rows = new RowArchiver({ files, dir, hasher, log: (reason) => post({ type: "rows-lost", reason }) });
   /** The file that checkpoints update: `db.sqlite`, until a checkpoint replaces it with an image. */
   let base = databaseFile;
@@ -99,6 +101,7 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       fetches.dropInterrupted();
       post({ type: "rows-erased", isDone: command === null || rows.erase(command) });
     },
+    "copy-task": async ({ task }) => post({ type: "copy-reply", reply: await copies.run(task) }),
     measure() {
       const logBytes = sizeOf(logDir(dir));
       const changeBytes = sizeOf(changesDir(dir));

@@ -8,6 +8,7 @@ export class SettingsHistory {
   #current = firstSettings;
   /** Entries that are not committed yet, ascending. */
   #ahead: readonly SettingsEntry[];
+  #restarts = 0;
   readonly #watchers = new Set<() => void>();
 
   /** `entries` are those of the recovered log, of which all up to `commitIndex` are committed. */
@@ -47,6 +48,11 @@ export class SettingsHistory {
     return this.#ahead.length === 0;
   }
 
+  /** Number of snapshots that have replaced the log. */
+  get restarts(): number {
+    return this.#restarts;
+  }
+
   /** Calls `watcher` after each change of `current`. Returns a function that unsubscribes. */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
@@ -73,6 +79,7 @@ export class SettingsHistory {
   /** Called when a snapshot replaces the log. `settings` are those in effect at the snapshot. */
   restart(settings: SettingsEntry | null): void {
     this.#ahead = [];
+    this.#restarts++;
     this.#set(settings);
   }
 

@@ -6,7 +6,7 @@ import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
-import type { SavedCopy } from "./saved-files.ts";
+import type { CopyReply, CopyTask, SavedCopy } from "./saved-files.ts";
 import type { DataDirectory, SqliteData } from "./thread-data.ts";
 
 export interface BackgroundData extends SqliteData, DataDirectory {
@@ -98,6 +98,8 @@ export type ToBackground =
   | { readonly type: "drop-rows" }
   /** Erases more of the dropped databases from the archive. `command` is null if there is no archive. Reply: `rows-erased`. */
   | { readonly type: "erase-rows"; readonly command: ArchiveCommand | null }
+  /** Reply: `copy-reply`. */
+  | { readonly type: "copy-task"; readonly task: CopyTask }
   /** Measures the file sizes for `/status`. */
   | { readonly type: "measure" };
 
@@ -145,5 +147,6 @@ export type FromBackground =
   /** This node has lost some row changes. */
   | { readonly type: "rows-lost"; readonly reason: string }
   | { readonly type: "rows-erased"; readonly isDone: boolean }
+  | { readonly type: "copy-reply"; readonly reply: CopyReply }
   | { readonly type: "measured"; readonly sizes: DirSizes }
   | { readonly type: "failed"; readonly reason: string; readonly isDamage?: true };

@@ -27,7 +27,9 @@ export const recordName = (session: number): string => `transaction-${session}-0
 
 /** Whether a file in the data directory is a temporary file left by an earlier process. */
 export const isLeftover = (name: string): boolean =>
-  /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick)\.tmp$/.test(name);
+  /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick|erasure)\.tmp$|^(?:replaced|before-recovery)\.new$/.test(
+    name,
+  );
 
 const imagePattern = /^image-(\d+)\.(?:sqlite|sums)$/;
 

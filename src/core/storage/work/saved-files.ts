@@ -1,4 +1,4 @@
-import { dataPaths } from "../../base/mod.ts";
+import { dataPaths, type LogIndex } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 
 /** A copy of the data that the node has given up. */
@@ -29,4 +29,56 @@ export function listSavedCopies(files: Files, dataDir: string): readonly SavedCo
     ...copiesAmong(files.list(dataDir), (name) => [name]),
     ...copiesAmong(files.list(dataDir, "directories"), pathsBelow).filter(({ paths }) => paths.length > 0),
   ];
+}
+
+/** Work on saved copies for the background thread (`CopyEraser`). */
+export type CopyTask =
+  /** Compares the catalogs of these SQLite files with that of the last checkpoint. */
+  | { readonly type: "compare"; readonly names: readonly string[] }
+  /** Begins to take databases out of a file. Send `continue` for as long as the reply is `unfinished`. */
+  | {
+      readonly type: "rewrite";
+      readonly name: string;
+      readonly stamp: string;
+      readonly databases: readonly string[];
+      /** Whether the disk has room for a second file of its size. */
+      readonly hasRoom: boolean;
+    }
+  | { readonly type: "continue" }
+  | { readonly type: "delete"; readonly name: string; readonly form: "file" | "directory" };
+
+export type CopyReply =
+  | { readonly type: "compared"; readonly comparison: CopyComparison }
+  | { readonly type: "unfinished" | "done" }
+  /** `impossible`: the file is corrupt, or the disk is full. `failed`: a later attempt may succeed. */
+  | { readonly type: "impossible" | "failed"; readonly reason: string };
+
+export interface CopyComparison {
+  /** The last entry in the checkpoint. */
+  readonly index: LogIndex;
+  /** `ClusterSettings.erasure` as of that entry. */
+  readonly erasure: LogIndex | null;
+  /** Whether a drop had not led to an erasure yet. */
+  readonly isErasing: boolean;
+  readonly copies: readonly CopyFindings[];
+}
+
+export type CopyFindings =
+  | { readonly type: "unreadable"; readonly name: string; readonly reason: string }
+  | {
+      readonly type: "read";
+      readonly name: string;
+      /** Tells this file from a later one with the same name. */
+      readonly stamp: string;
+      readonly sizeBytes: number;
+      /** Its named databases that the checkpoint lacks. */
+      readonly missing: readonly CatalogEntry[];
+      /** Whether it still has pages of databases that were dropped before it was saved. */
+      readonly isErasing: boolean;
+    };
+
+export interface CatalogEntry {
+  readonly name: string;
+  /** See `DatabaseIdentity`. */
+  readonly identity: number;
 }

@@ -1,0 +1,122 @@
+import { expect, test } from "vitest";
+import { createHasher, Prng } from "../../../../src/core/base/mod.ts";
+import { CopyEraser } from "../../../../src/core/storage/background/copy-eraser.ts";
+import type { CopyFindings, CopyReply } from "../../../../src/core/storage/work/mod.ts";
+import { ports } from "../../../../src/runtime/node/ports.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+import { DatabasesEngine } from "../databases/databases-fixture.ts";
+import { sqlite } from "../writer/group-fixture.ts";
+
+const hasher = await createHasher();
+const name = "replaced.sqlite";
+const path = `/data/${name}`;
+
+/** Returns a file with the databases `gone` and `kept`, whose rows share pages, and the same file after `gone` is dropped. */
+async function makeFiles(): Promise<{ readonly copy: Buffer; readonly live: Buffer }> {
+  const engine = new DatabasesEngine(await sqlite());
+  const bytes = (): Buffer => {
+    const { pageCount, pageSize } = engine.storage;
+    const file = Buffer.alloc(pageCount * pageSize);
+    for (let at = 0; at < pageCount; at++)
+      engine.storage.readPage(at + 1, file.subarray(at * pageSize, (at + 1) * pageSize));
+    return file;
+  };
+  const insert = (word: string, count: number): readonly string[] => [
+    "CREATE TABLE IF NOT EXISTS t(v)",
+    `INSERT INTO t VALUES(replace(hex(zeroblob(${count})), '00', '${word}'))`,
+  ];
+  engine.create("gone", "kept");
+  for (let round = 1; round < 8; round++) {
+    engine.in("gone", ...insert("SECRET", 150 * round));
+    engine.in("kept", ...insert("public", 100 * round));
+  }
+  const copy = bytes();
+  engine.command({ type: "drop", name: "gone" });
+  engine.sweepAll();
+  const live = bytes();
+  engine.close();
+  return { copy, live };
+}
+
+const { copy, live } = await makeFiles();
+
+function diskWith(bytes: Uint8Array): FaultyFiles {
+  const files = new FaultyFiles();
+  files.put(path, bytes);
+  files.put("/data/db.sqlite", live);
+  return files;
+}
+
+const eraserOf = (files: FaultyFiles): CopyEraser =>
+  new CopyEraser({ ...ports, files, hasher, dir: "/data", loadSqlite: () => sqlite() });
+
+async function findings(files: FaultyFiles): Promise<Extract<CopyFindings, { type: "read" }>> {
+  const reply = await eraserOf(files).run({ type: "compare", names: [name] });
+  const found = reply.type === "compared" ? reply.comparison.copies[0] : undefined;
+  if (found?.type !== "read") throw new Error(JSON.stringify(reply));
+  return found;
+}
+
+/** Calls `between` before each step. */
+async function rewrite(files: FaultyFiles, hasRoom = true, between = (): void => undefined): Promise<CopyReply> {
+  const { stamp } = await findings(files);
+  const eraser = eraserOf(files);
+  let reply = await eraser.run({ type: "rewrite", name, stamp, databases: ["gone"], hasRoom });
+  while (reply.type === "unfinished") {
+    between();
+    reply = await eraser.run({ type: "continue" });
+  }
+  return reply;
+}
+
+async function expectErased(files: FaultyFiles): Promise<void> {
+  expect(await findings(files)).toMatchObject({ missing: [], isErasing: false });
+  const text = Buffer.from(files.bytes(path)).toString("latin1");
+  expect(text).not.toContain("SECRET");
+  expect(text).toContain("public".repeat(100));
+}
+
+test("a power cut at any disk access leaves the old copy or the erased one", async () => {
+  for (let calls = 1, isCut = true; isCut; calls++) {
+    const files = diskWith(copy);
+    const cutLater = (): void => {
+      files.failAt = Math.min(files.failAt, files.calls + calls);
+    };
+    const { type } = await rewrite(files, true, cutLater);
+    isCut = type !== "done";
+    expect(type).toBe(isCut ? "failed" : "done");
+    const rng = new Prng(calls);
+    files.crash(() => rng.below(1000) / 1000);
+    if (!isCut || !copy.equals(files.bytes(path))) await expectErased(files);
+  }
+});
+
+test("remains in the unused bytes of pages are erased too", async () => {
+  const dirty = Buffer.from(copy);
+  const pageSize = dirty.readUInt16BE(16);
+  // Page 1 has a few cells of the schema at its end, and a gap before them.
+  dirty.write("SECRET", pageSize / 4);
+  // So has page 3, an index of the catalog.
+  dirty.write("SECRET", 2 * pageSize + pageSize / 4);
+  const files = diskWith(dirty);
+  await rewrite(files);
+  await expectErased(files);
+});
+
+test("a full disk makes a draft impossible, but not a rewrite in place", async () => {
+  const files = diskWith(copy);
+  await findings(files);
+  files.roomBytes = files.usedBytes();
+  expect(await rewrite(files)).toMatchObject({ type: "impossible" });
+  expect(files.exists("/data/erasure.tmp")).toBe(false);
+  expect(await rewrite(files, false)).toEqual({ type: "done" });
+  await expectErased(files);
+});
+
+test("a rewrite doesn't bring back a copy that the operator deletes meanwhile", async () => {
+  const files = diskWith(copy);
+  await rewrite(files, true, () => {
+    if (files.exists("/data/erasure.tmp")) files.remove(path);
+  });
+  expect(files.list("/data").filter((one) => /replaced|erasure/.test(one))).toEqual([]);
+});
