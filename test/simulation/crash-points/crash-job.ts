@@ -68,3 +68,9 @@ export async function runCrashJob(job: CrashJob, checkout = root): Promise<reado
     rmSync(dir, { recursive: true, force: true });
   }
 }
+
+/** Returns a line for each violation. */
+export const findingsOf = (rows: readonly CrashRow[]): readonly string[] =>
+  rows.flatMap(({ procedure, point, operation, violations }) =>
+    violations.map(({ property, message }) => `${procedure}, ${point} (${operation}): ${property}: ${message}`),
+  );

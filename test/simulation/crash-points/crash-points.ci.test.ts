@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { isFullTier } from "../../support/tier.ts";
-import { type CrashRow, runCrashJob } from "./crash-job.ts";
-import { absentDefects, newFindings } from "./known-defects.ts";
+import { type CrashRow, findingsOf, runCrashJob } from "./crash-job.ts";
 import { procedureNames } from "./procedures.ts";
 
 const task = { type: "crash", first: 1, stride: isFullTier ? 1 : 13 } as const;
@@ -13,7 +12,6 @@ test("a node ends with the cluster's data wherever it crashes while its copy is 
   // One process for all of them would grow too large.
   for (const name of procedureNames)
     rows.push(...(await runCrashJob({ procedures: [name], task, seed: 1, showsTrace: false })));
-  expect(newFindings(rows)).toEqual([]);
+  expect(findingsOf(rows)).toEqual([]);
   expect(rows.length * task.stride).toBeGreaterThan(1_000);
-  if (isFullTier) expect(absentDefects(rows)).toEqual([]);
 });

@@ -38,10 +38,15 @@ export function lacksData(files: Files, dir: string): boolean {
   }
 }
 
-/** Moves all files of the node, except its saved copies, into a new subdirectory, and returns its path. Throws FileError. */
+/** An interrupted repair has not moved the identity yet, and is resumed, unless the node has been started anew since. */
+const isTaken = (files: Files, dir: string, place: string): boolean =>
+  files.exists(`${place}/raft/node.json`) ||
+  [dir, place].every((one) => files.exists(`${one}/${dataPaths.hardStateFile}`));
+
+/** Moves all files of the node, except its saved copies, into a subdirectory of their own, and returns its path. Throws FileError. */
 export function setAside(files: Files, dir: string): string {
   let number = 1;
-  while (files.exists(`${dir}/damaged-${number}`)) number++;
+  while (isTaken(files, dir, `${dir}/damaged-${number}`)) number++;
   const place = `${dir}/damaged-${number}`;
   const kinds = ["log", "spare", "checkpoint", "image", "vote", "replacement", "identity", "mark", "local"] as const;
   clearFiles(files, dir, kinds, { moveTo: place, deleting: ["spare"] });
