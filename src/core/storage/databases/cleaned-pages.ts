@@ -9,6 +9,8 @@ const bytesPerStep = 4 * 1024 * 1024;
 /**
  * Returns a named database's pages with deleted content erased, including that of the database it was copied from. Only the
  * B-trees show where an overflow page's content ends, so they are read first, with pauses. `connection` is on the same database.
+ *
+ * A DELETE inside a named database leaves old bytes in free space, which must not reach its backups.
  */
 export function* cleanedPages(pages: PageSource, connection: SqlConnection): Generator<void, PageSource> {
   const { pageSize, pageCount } = pages;

@@ -7,6 +7,8 @@
  * | above 0 | The default database is being scrubbed, from this page on |
  * | 0 | The nodes have to be told |
  * | -1 | The leader is telling them, and nothing was dropped since it began |
+ *
+ * The leader tells the nodes with a settings entry in the log (`server/handlers/node-erasure.ts`).
  */
 import { equalBytes } from "../../base/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";

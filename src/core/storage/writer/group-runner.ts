@@ -99,6 +99,8 @@ const hasSlowHead = ([first, second]: readonly Job[]): boolean =>
  * stretch is rolled back and rerun without it. So a request runs at most once more than necessary.
  *
  * If SQLite crashes or the watchdog aborts it, the stretch is rolled back too: the running request fails, and the others run again.
+ *
+ * A request that runs for a second behind others is restarted at the head of a new group, so that their results don't wait for it.
  */
 export class GroupRunner {
   readonly #writer: Writer;
