@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { database, rows, startSqlite } from "./sqlite-fixture.ts";
 
 const sqlite = await startSqlite();
-const guide = readFileSync(new URL("../../../../docs/reference/troubleshooting.md", import.meta.url), "utf8");
+const guide = readFileSync(new URL("../../../../docs/reference/versions.md", import.meta.url), "utf8");
 const section = guide.slice(guide.indexOf("### Values in the wrong columns"));
 const [search = "", repair = ""] = Array.from(section.matchAll(/```sql\n(.*?)```/gs), ([, sql]) => sql);
 
