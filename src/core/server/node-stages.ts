@@ -58,7 +58,7 @@ export interface NodeFailure {
 
 /** How the parts of a node learn that it ends, and how they end it. */
 export interface NodeLife {
-  /** Aborted when the node begins to stop. It ends the search for a cluster, and background work. */
+  /** Aborted when a stop, a restart or a failure begins. It ends the search for a cluster, and background work. */
   readonly stopping: AbortSignal;
   /** Aborted once the host is closed, to end all remaining waits. */
   readonly closing: AbortSignal;

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { AssertionError } from "../../../src/core/base/mod.ts";
+import { AssertionError, cacheOwners } from "../../../src/core/base/mod.ts";
 import type { RuntimePorts } from "../../../src/core/ports/mod.ts";
 import { type NodeExit, NodeServer } from "../../../src/core/server/mod.ts";
 import { configOf } from "../../support/config-fixture.ts";
@@ -35,9 +35,10 @@ function nodeAt({ dir, http, raft }: Place, ports: RuntimePorts, flags: readonly
   return new NodeServer({ ports, config, log: { log: (_, line) => log(line) } });
 }
 
-/** Checks that the ports and the lock are free, and that the directory is usable. */
+/** Checks that the ports and the lock are free, that the process doesn't hold on to the node, and that the directory is usable. */
 async function expectRestart(place: Place, former: NodeServer): Promise<void> {
   await former.unlocked;
+  expect(cacheOwners.size).toBe(0);
   const node = nodeAt(place, usual, []);
   expect(await node.start()).toEqual({ ok: true, value: null });
   expect(endOf(await node.stop())).toBe("ok");
