@@ -1,5 +1,5 @@
 /** The copies that a node saves before it gives up its data, and what an erasure does to them. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
@@ -222,4 +222,39 @@ test("the files of a repaired node stay until the first erasure that they lack",
   await site.erase("b");
   expect(site.holders("SECRET-b")).toEqual([]);
   await expect.poll(() => site.savedCopies(), { timeout: 30_000 }).toBeUndefined();
+});
+
+/** A link to itself can't be opened by any user, so it stands for a file that belongs to another one. */
+const makeInaccessible = (path: string): void => symlinkSync(path, path);
+
+test.skipIf(process.platform === "win32")(
+  "an inaccessible copy stops neither the node nor its other erasures",
+  async () => {
+    const site = await startSite();
+    for (const name of ["a", "b"]) await site.create(name);
+    await site.replica().close();
+    mkdirSync(site.path("damaged-1"));
+    for (const name of ["damaged-1/log", "replaced.sqlite"]) makeInaccessible(site.path(name));
+    await site.startReplica();
+    await expect.poll(() => site.savedCopies()).toMatchObject([{ cause: "replacement" }, { cause: "repair" }]);
+    for (const name of ["a", "b"]) {
+      await administer(site.hub(), `/databases/${name}`, "", "DELETE");
+      await expect(administer(site.hub(), "/erase?timeout=1s", "")).rejects.toThrow();
+      await expect.poll(() => site.holders(`SECRET-${name}`), { timeout: 30_000 }).toEqual([]);
+    }
+    expect(site.fleet.lines.join()).toContain("erasures wait until the saved copies can be checked or are deleted");
+    for (const name of ["damaged-1/log", "replaced.sqlite"]) rmSync(site.path(name));
+    await administer(site.hub(), "/erase", "");
+  },
+);
+
+test("a file or a directory that only has the name of the other form is no saved copy", async () => {
+  const site = await startSite();
+  await site.create("a");
+  writeFileSync(site.path("damaged-1"), "notes");
+  mkdirSync(site.path("replaced.sqlite"));
+  writeFileSync(site.path("replaced.sqlite/db.sqlite"), "");
+  await administer(site.hub(), "/databases/a", "", "DELETE");
+  await administer(site.hub(), "/erase", "");
+  expect(await site.savedCopies()).toBeUndefined();
 });

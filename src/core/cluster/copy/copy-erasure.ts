@@ -140,11 +140,19 @@ export class CopyErasure {
     }
     const databases = copy.missing.filter(({ identity }) => !lost.has(identity)).map((entry) => entry.name);
     const hasRoom = this.#host.roomBytes >= copy.sizeBytes;
-    let reply = await this.#ask({ type: "rewrite", name, stamp: copy.stamp, databases, hasRoom });
-    while (reply?.type === "unfinished") reply = await this.#ask({ type: "continue" });
-    if (reply?.type === "impossible") await this.#delete(name, "file", reply.reason);
+    const task = { type: "rewrite", name, stamp: copy.stamp, databases, hasRoom } as const;
+    let reply = await this.#finish(task);
+    // Other writes may have taken the room for the draft.
+    if (reply?.type === "disk-full" && hasRoom) reply = await this.#finish({ ...task, hasRoom: false });
+    if (reply?.type === "corrupt" || reply?.type === "disk-full") await this.#delete(name, "file", reply.reason);
     if (reply?.type === "done")
       this.#ports.log.log("store", `${this.#ports.dir}/${name} is rewritten without dropped databases`);
+  }
+
+  async #finish(task: CopyTask): Promise<CopyReply | null> {
+    let reply = await this.#ask(task);
+    while (reply?.type === "unfinished") reply = await this.#ask({ type: "continue" });
+    return reply;
   }
 
   async #delete(name: string, form: "file" | "directory", reason: string): Promise<boolean> {

@@ -34,6 +34,8 @@ export class NodeErasure {
   #completed: readonly LogIndex[] = [];
   /** `SettingsHistory.restarts` at the last review. */
   #reviewedAt: number | null = null;
+  /** The erasure that has reached the log and the row changes, and now waits only for the saved copies. */
+  #halfDone: LogIndex | null = null;
   #isWatching = false;
   #isRunning = false;
 
@@ -71,7 +73,8 @@ export class NodeErasure {
     const result = await this.#host.network.call(member.address, "erased", {}, { timeoutMs: askMsMax });
     if (result.type === "failed" && result.error.type === "unsupported") return lacksAbility(member);
     if (result.type !== "answered") return `node ${member.id} at ${member.address} does not answer`;
-    return result.value.through < erasure ? `node ${member.id} is still erasing its files` : null;
+    // A higher index may belong to a history that the member has yet to give up.
+    return erasure === 0 || result.value.through === erasure ? null : `node ${member.id} is still erasing its files`;
   }
 
   /** Starts watching the settings at the first cluster event, by which time the store exists. */
@@ -87,16 +90,19 @@ export class NodeErasure {
 
   async #run(): Promise<void> {
     const { timers, stopping } = this.#ports;
-    const needsReview = (): boolean => this.#reviewedAt !== this.#host.store.settings.restarts;
     if (this.#isRunning) return;
     this.#isRunning = true;
-    while (!stopping.aborted && (needsReview() || !this.isDone)) {
-      if (needsReview()) await this.#review();
-      if (!needsReview() && this.isDone) break;
+    while (!stopping.aborted && (this.#needsReview || !this.isDone)) {
+      if (this.#needsReview) await this.#review();
+      if (!this.#needsReview && this.isDone) break;
       await delay(timers, pauseMs, stopping);
-      if (!needsReview() && !this.isDone) await this.#erase(this.#newest);
+      if (!this.isDone) await this.#erase(this.#newest);
     }
     this.#isRunning = false;
+  }
+
+  get #needsReview(): boolean {
+    return this.#reviewedAt !== this.#host.store.settings.restarts;
   }
 
   /** Runs after a start and after a snapshot, because either may have brought another history. */
@@ -111,16 +117,18 @@ export class NodeErasure {
     if (own.length < this.#completed.length) this.#remember(own);
   }
 
+  /** Makes one attempt. A saved copy that can't be checked doesn't hold back the node's own files, for this erasure or a later one. */
   async #erase(erasure: LogIndex): Promise<void> {
     const { eraser } = this.#host;
     const { timers, log, stopping } = this.#ports;
-    const repeat = async (attempt: () => Promise<boolean>): Promise<void> => {
-      while (!stopping.aborted && !(this.#host.isOpen && (await attempt()))) await delay(timers, pauseMs, stopping);
-    };
-    await repeat(() => eraser.eraseLog(erasure));
-    while (!stopping.aborted && !(await eraser.eraseRows()));
-    await repeat(() => this.#copies.erase(erasure));
-    if (stopping.aborted) return;
+    if (this.#halfDone !== erasure) {
+      while (!stopping.aborted && !(this.#host.isOpen && (await eraser.eraseLog(erasure))))
+        await delay(timers, pauseMs, stopping);
+      while (!stopping.aborted && !(await eraser.eraseRows()));
+      this.#halfDone = erasure;
+    }
+    if (stopping.aborted || this.#needsReview || !(await this.#copies.erase(erasure))) return;
+    this.#halfDone = null;
     this.#remember([erasure, ...this.#completed.filter((earlier) => earlier < erasure)].slice(0, rememberedMax));
     log.log("store", `the databases that were dropped before entry ${erasure} are erased from this node's files`);
   }

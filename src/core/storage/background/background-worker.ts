@@ -1,5 +1,5 @@
 import { failed, freeBytes, joinBytes, type Outcome, present, type RequestId } from "../../base/mod.ts";
-import { unlessDiskFull } from "../../ports/mod.ts";
+import { FileError, type FileHandle, unlessDiskFull } from "../../ports/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { RowArchiver } from "../archive/mod.ts";
 import {
@@ -38,11 +38,18 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
   const rows = new RowArchiver({ files, dir, hasher, log: (reason) => post({ type: "rows-lost", reason }) });
   /** The file that checkpoints update: `db.sqlite`, until a checkpoint replaces it with an image. */
   let base = databaseFile;
+  /** A file that is gone or belongs to another user counts as empty, because a report must not stop the node. */
   const sizeOfFile = (path: string): number => {
-    const file = openUnlessGone(files, path);
-    const sizeBytes = file?.sizeBytes() ?? 0;
-    file?.close();
-    return sizeBytes;
+    let file: FileHandle | null = null;
+    try {
+      file = files.open(path, "read");
+      return file.sizeBytes();
+    } catch (error) {
+      if (error instanceof FileError) return 0;
+      throw error;
+    } finally {
+      file?.close();
+    }
   };
   const sizeOf = (path: string): number =>
     files.list(path).reduce((sum, name) => sum + sizeOfFile(`${path}/${name}`), 0);

@@ -67,7 +67,8 @@ export class CopyEraser {
       }
     } catch (error) {
       if (!(error instanceof FileError || error instanceof SqliteCrash)) throw error;
-      return { type: isDiskFull(error) || isCorruption(error) ? "impossible" : "failed", reason: error.message };
+      if (isCorruption(error)) return { type: "corrupt", reason: error.message };
+      return { type: isDiskFull(error) ? "disk-full" : "failed", reason: error.message };
     }
   }
 

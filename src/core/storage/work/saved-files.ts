@@ -1,34 +1,44 @@
 import { dataPaths, type LogIndex } from "../../base/mod.ts";
-import type { Files } from "../../ports/mod.ts";
+import { FileError, type Files } from "../../ports/mod.ts";
 
 /** A copy of the data that the node has given up. */
 export interface SavedCopy {
   /** The name of a SQLite file or of a directory, in the data directory. */
   readonly name: string;
   readonly cause: dataPaths.SaveCause;
-  /** The files that hold its data, relative to the data directory. */
+  /** The files that hold its data, relative to the data directory. Empty if they can't be listed. */
   readonly paths: readonly string[];
 }
 
 const causes = Object.keys(dataPaths.savedNames) as readonly dataPaths.SaveCause[];
 
-/** Leaves out the directories that have no data any more. Throws FileError. */
+/** Leaves out the directories that have no data any more. Throws FileError if `dataDir` itself can't be listed. */
 export function listSavedCopies(files: Files, dataDir: string): readonly SavedCopy[] {
-  const copiesAmong = (names: readonly string[], pathsOf: (name: string) => readonly string[]): SavedCopy[] =>
-    names.flatMap((name) => {
-      const cause = causes.find((one) => dataPaths.savedNames[one].test(name));
-      return cause === undefined ? [] : [{ name, cause, paths: pathsOf(name) }];
-    });
-  const pathsBelow = (name: string): readonly string[] =>
-    dataPaths.directoriesWith(["log", "checkpoint"]).flatMap((directory) => {
+  const isFileName = (name: string): boolean => name.endsWith(".sqlite");
+  const names = [
+    ...files.list(dataDir).filter(isFileName),
+    ...files.list(dataDir, "directories").filter((name) => !isFileName(name)),
+  ];
+  return names.flatMap((name) => {
+    const cause = causes.find((one) => dataPaths.savedNames[one].test(name));
+    if (cause === undefined) return [];
+    const paths = isFileName(name) ? [name] : pathsBelow(files, dataDir, name);
+    return paths?.length === 0 ? [] : [{ name, cause, paths: paths ?? [] }];
+  });
+}
+
+/** Returns null for a directory that can't be listed, as when another user has run `quolite repair`. */
+function pathsBelow(files: Files, dataDir: string, name: string): readonly string[] | null {
+  try {
+    return dataPaths.directoriesWith(["log", "checkpoint"]).flatMap((directory) => {
       const path = dataPaths.pathOf(name, directory);
       const known = files.list(`${dataDir}/${path}`).filter((file) => dataPaths.kindOf(directory, file) !== null);
       return known.map((file) => `${path}/${file}`);
     });
-  return [
-    ...copiesAmong(files.list(dataDir), (name) => [name]),
-    ...copiesAmong(files.list(dataDir, "directories"), pathsBelow).filter(({ paths }) => paths.length > 0),
-  ];
+  } catch (error) {
+    if (error instanceof FileError) return null;
+    throw error;
+  }
 }
 
 /** Work on saved copies for the background thread (`CopyEraser`). */
@@ -50,8 +60,8 @@ export type CopyTask =
 export type CopyReply =
   | { readonly type: "compared"; readonly comparison: CopyComparison }
   | { readonly type: "unfinished" | "done" }
-  /** `impossible`: the file is corrupt, or the disk is full. `failed`: a later attempt may succeed. */
-  | { readonly type: "impossible" | "failed"; readonly reason: string };
+  /** After `failed`, a later attempt may succeed. */
+  | { readonly type: "corrupt" | "disk-full" | "failed"; readonly reason: string };
 
 export interface CopyComparison {
   /** The last entry in the checkpoint. */

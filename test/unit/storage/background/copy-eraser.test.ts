@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { createHasher, Prng } from "../../../../src/core/base/mod.ts";
+import { createHasher, logIndex, Prng } from "../../../../src/core/base/mod.ts";
+import { CopyErasure } from "../../../../src/core/cluster/copy/mod.ts";
 import { CopyEraser } from "../../../../src/core/storage/background/copy-eraser.ts";
-import type { CopyFindings, CopyReply } from "../../../../src/core/storage/work/mod.ts";
+import type { CopyFindings, CopyReply, CopyTask } from "../../../../src/core/storage/work/mod.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { DatabasesEngine } from "../databases/databases-fixture.ts";
@@ -107,7 +108,7 @@ test("a full disk makes a draft impossible, but not a rewrite in place", async (
   const files = diskWith(copy);
   await findings(files);
   files.roomBytes = files.usedBytes();
-  expect(await rewrite(files)).toMatchObject({ type: "impossible" });
+  expect(await rewrite(files)).toMatchObject({ type: "disk-full" });
   expect(files.exists("/data/erasure.tmp")).toBe(false);
   expect(await rewrite(files, false)).toEqual({ type: "done" });
   await expectErased(files);
@@ -119,4 +120,28 @@ test("a rewrite doesn't bring back a copy that the operator deletes meanwhile", 
     if (files.exists("/data/erasure.tmp")) files.remove(path);
   });
   expect(files.list("/data").filter((one) => /replaced|erasure/.test(one))).toEqual([]);
+});
+
+test("a copy is erased in place, and not deleted, if the disk fills up while its draft is written", async () => {
+  const files = diskWith(copy);
+  await findings(files);
+  files.roomBytes = files.usedBytes();
+  const eraser = eraserOf(files);
+  const index = logIndex(1);
+  // This database file has no log, so its checkpoint has no index.
+  const workOnCopy = async (task: CopyTask): Promise<CopyReply> => {
+    const reply = await eraser.run(task);
+    return reply.type === "compared" ? { ...reply, comparison: { ...reply.comparison, index } } : reply;
+  };
+  const host = {
+    isOpen: true,
+    roomBytes: copy.length,
+    cluster: { role: "leader" },
+    node: { commitIndex: index, checkpointIndex: index, currentMs: null },
+    eraser: { workOnCopy },
+    dispatch: () => undefined,
+  };
+  const stopping = new AbortController().signal;
+  await new CopyErasure(host, { ...ports, files, log: { log: () => undefined }, dir: "/data", stopping }).erase(index);
+  await expectErased(files);
 });
