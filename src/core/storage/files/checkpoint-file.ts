@@ -170,8 +170,7 @@ export function adoptReplacement(disk: Disk): void {
   if (files.exists(`${dir}/${base}`) && sumsChecksum(files, dir, base, pageCount) === checksum) {
     // The process that staged the record may have been killed before it synced the directory.
     files.syncDir(dir);
-    clearFiles(files, dir, ["log", "spare"], "delete");
-    for (const name of dataPaths.namesOf("checkpoint")) files.remove(`${dir}/${name}`);
+    clearFiles(files, dir, ["log", "spare", "checkpoint"], "delete");
     replaceSlots(disk, hardStateFile, SlotKind.hardState, encodeHardState({ term, votedFor: null }));
     replaceSlots(disk, checkpointFile, SlotKind.checkpoint, payload);
   }
