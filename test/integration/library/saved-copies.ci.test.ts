@@ -88,6 +88,18 @@ async function startSite() {
       fleet.copy("image", "hub");
       hub = await fleet.hub("hub", hubOptions);
     },
+    /** Restores the hub and forces both nodes into a recovered cluster, which makes the replica a survivor. It comes back after `hubWrites`. */
+    async recover(hubWrites: number): Promise<void> {
+      await replica.close();
+      const peers = JSON.stringify([
+        { id: "hub", address: hubOptions.raftAddr },
+        { id: "till", address: member.raftAddr, non_voter: true },
+      ]);
+      for (const dir of ["image", "till"]) fleet.write(`${dir}/raft/peers.json`, peers);
+      await this.restoreHub("stopped");
+      for (let count = 0; count < hubWrites; count++) await hub.execute("UPDATE t SET x = x || ''");
+      await this.startReplica();
+    },
     /** Returns the replica's files that contain a text. */
     holders(text: string): readonly string[] {
       expect(files().filter((name) => !isKnownPath(name))).toEqual([]);
@@ -196,15 +208,31 @@ test("a database that was dropped while the replica was away is erased from the 
   expect(site.valueIn("replaced.sqlite", allNames)).toBe("a");
 });
 
-test("an erasure reaches a survivor's copy, and deletes a copy that is corrupt", async () => {
+test.for([
+  ["shorter", 40],
+  ["longer", 0],
+] as const)("an erasure spares the lost databases of a survivor with a %s log", async ([, hubWrites]) => {
   const site = await startSite();
   for (const name of ["a", "b"]) await site.create(name);
-  const backup = Buffer.from(await (await administer(site.hub(), "/db/backup")).arrayBuffer());
-  writeFileSync(site.path("before-recovery-1f.sqlite"), backup);
-  writeFileSync(site.path("replaced.sqlite"), backup.fill(7, 100, 4096));
+  site.takeImage();
+  await site.create("lost");
+  await site.write("old lost");
+  await site.recover(hubWrites);
+  await site.write("old new");
+  await expect.poll(() => site.fleet.lines.join(), { timeout: 30_000 }).toContain("which no erasure removes: lost");
   await site.erase("b");
   expect(site.holders("SECRET-b")).toEqual([]);
-  expect(site.valueIn("before-recovery-1f.sqlite", allNames)).toBe("a");
+  const [copy = ""] = site.holders("SECRET-lost").filter((name) => name.startsWith("before-recovery-"));
+  expect(site.valueIn(copy, allNames)).toBe("a lost");
+});
+
+test("an erasure deletes a copy that is corrupt", async () => {
+  const site = await startSite();
+  await site.create("a");
+  const backup = Buffer.from(await (await administer(site.hub(), "/db/backup")).arrayBuffer());
+  writeFileSync(site.path("replaced.sqlite"), backup.fill(7, 100, 4096));
+  await site.erase("a");
+  expect(site.holders("SECRET-a")).toEqual([]);
   expect(site.fleet.lines.join()).toContain("replaced.sqlite is deleted");
 });
 
