@@ -8,6 +8,10 @@ import { commandFor } from "./server-process.ts";
 
 const root = join(import.meta.dirname, "../..");
 
+/** The definition of the shell function `admin`, to which other pages link. */
+export const adminFunction =
+  readFileSync(join(root, "docs/clustering.md"), "utf8").match(/^admin\(\) .*\n/m)?.[0] ?? "";
+
 /** A shell that runs one block of commands after another, with this checkout as `quolite`. Its children end with the test. */
 export class PageShell {
   readonly #process: ChildProcess;

@@ -26,10 +26,8 @@ test("the commands of docs/clustering.md and docs/backup.md replace and restart 
 
   // The page says how its commands change for a cluster with a key.
   const blocks = (await commandsOf("docs/backup.md", page)).under("Manual backups");
-  const [backup = "", load = "", definition = ""] = blocks.map((block) =>
-    block.replace(/^curl( -\S+)+ /, "admin https://"),
-  );
-  await shell.run(`unset -f admin\n${definition}${backup}`);
+  const [backup = "", load = ""] = blocks.map((block) => block.replace(/^curl( -\S+)+ /, "admin https://"));
+  await shell.run(backup);
   await admin(4001, "/db/execute", `-d '["DROP TABLE notes"]'`);
   expect(await notes()).toContain("no such table");
   await shell.run(load);

@@ -8,6 +8,7 @@ import { expect } from "vitest";
 import { type Answer, ask, eventually, idleCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { adminToken, clusterKey } from "../../support/cluster-key.ts";
 import type { ClusterProcess, MemberProcess } from "../../support/cluster-process.ts";
+import { adminFunction } from "../../support/page-shell.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
 
@@ -142,7 +143,7 @@ export class ProductionCluster {
       .replaceAll("s3://backups/prod", `file://${this.replicaDir}`)
       .replace(/ data$/gm, ` ${node.dir}`);
     const program = commandFor("bun", "src/runtime/bun/main.ts").join(" ");
-    const script = `quolite() { ${program} "$@"; }\n${blockWith("admin() {")}${local}`;
+    const script = `quolite() { ${program} "$@"; }\n${adminFunction}${local}`;
     return (await promisify(execFile)("sh", ["-ec", script], { cwd: this.cluster.tempDir })).stdout;
   }
 

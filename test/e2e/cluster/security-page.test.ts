@@ -2,7 +2,7 @@ import { get } from "node:https";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { commandsOf, PageShell } from "../../support/page-shell.ts";
+import { adminFunction, commandsOf, PageShell } from "../../support/page-shell.ts";
 import { commandFor } from "../../support/server-process.ts";
 
 const isReady = (port: number): Promise<boolean> =>
@@ -41,7 +41,7 @@ test("the first commands of docs/security.md secure three nodes, and create, use
   expect(shell.output).not.toMatch(/ql[kan]_/);
 
   const [tokens = ""] = under("Tokens");
-  expect(await shell.run(local(tokens))).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
+  expect(await shell.run(adminFunction + local(tokens))).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
 
   const [allowed = "", refused = ""] = under("Limiting a token to tables");
   const answers = await shell.run(local(allowed));
