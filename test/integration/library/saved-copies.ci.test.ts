@@ -286,3 +286,20 @@ test("a file or a directory that only has the name of the other form is no saved
   await administer(site.hub(), "/erase", "");
   expect(await site.savedCopies()).toBeUndefined();
 });
+
+test("a lost database that was loaded back and then dropped is erased from the copy", async () => {
+  const site = await startSite();
+  await site.create("a");
+  site.takeImage();
+  await site.create("lost");
+  await site.write("old lost");
+  await site.restoreHub();
+  await site.write("old new");
+  const recorded = (): string => readFileSync(site.path("lost-databases"), "utf8");
+  await expect.poll(recorded).not.toBe("");
+  await administer(site.hub(), "/db/load", new Blob([readFileSync(site.path("replaced.sqlite"))]));
+  await expect.poll(recorded, { timeout: 30_000 }).toBe("");
+  await site.erase("lost");
+  expect(site.holders("SECRET-lost")).toEqual([]);
+  expect(site.valueIn("replaced.sqlite", allNames)).toBe("a");
+});

@@ -63,16 +63,17 @@ export class CopyErasure {
     this.#ports = ports;
   }
 
-  /** Records which databases are lost. Call it whenever the node may have got another history. `completed`: see `readErasures`. */
-  noteLost(completed: readonly LogIndex[]): Promise<boolean> {
+  /**
+   * Records which databases are lost. Call it whenever the node may have got another history, and after the entry `lastLoad` has replaced
+   * its database. `completed`: see `readErasures`.
+   */
+  noteLost(completed: readonly LogIndex[], lastLoad: LogIndex): Promise<boolean> {
     return this.#withCopies(async (all) => {
       const copies = all.filter(isFile);
       if (copies.length === 0) return true;
-      const mustCatchUp = this.#host.node.checkpointIndex === 0 || copies.some(mayBeAhead);
-      const comparison = await this.#compare(
-        copies,
-        mustCatchUp ? this.#currentIndex : this.#host.node.checkpointIndex,
-      );
+      const earliest = logIndex(Math.max(this.#host.node.checkpointIndex, lastLoad));
+      const mustCatchUp = earliest === 0 || copies.some(mayBeAhead);
+      const comparison = await this.#compare(copies, mustCatchUp ? this.#currentIndex : earliest);
       if (comparison === null) return false;
       const { erasure, isErasing } = comparison;
       if (!isErasing && (erasure === null || completed.includes(erasure))) this.#recordLost(comparison.copies);

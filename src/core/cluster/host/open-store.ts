@@ -71,6 +71,7 @@ export class OpenStore {
   /** The database file as the newest checkpoint left it. */
   checkpointBase: BaseShape | null = null;
   otherReaders: OtherReaders | null = null;
+  readonly #loadWatchers = new Set<() => void>();
   #lastCommitMs = 0;
 
   /** Starts the reader threads. Entries through `commitIndex` are known to be committed. */
@@ -125,6 +126,12 @@ export class OpenStore {
     this.settings.commit(through);
     this.pool.limitSnapshots();
     this.#lastCommitMs = this.#options.ports.clock.nowMs();
+    if (this.history.lastLoad > before) for (const watcher of this.#loadWatchers) watcher();
+  }
+
+  /** Calls `watcher` whenever an entry that replaces the whole database is committed. */
+  watchLoads(watcher: () => void): void {
+    this.#loadWatchers.add(watcher);
   }
 
   /** Calls `copy` with the planned checkpoint, once no reader needs the pages that it overwrites. */

@@ -32,8 +32,8 @@ export class NodeErasure {
   readonly #copies: CopyErasure;
   /** The last erasures that this node has completed, the newest first. Until `#review`, some may belong to a history that it has given up. */
   #completed: readonly LogIndex[] = [];
-  /** `SettingsHistory.restarts` at the last review. */
-  #reviewedAt: number | null = null;
+  /** What had last replaced the database when the last review began. */
+  #reviewed: { readonly restarts: number; readonly lastLoad: LogIndex } | null = null;
   /** The erasure that has reached the log and the row changes, and now waits only for the saved copies. */
   #halfDone: LogIndex | null = null;
   #isWatching = false;
@@ -85,6 +85,7 @@ export class NodeErasure {
       this.#completed = readErasures(this.#ports.files, this.#ports.dir);
     });
     this.#host.store.settings.watch(() => void this.#run());
+    this.#host.store.watchLoads(() => void this.#run());
     void this.#run();
   }
 
@@ -102,17 +103,19 @@ export class NodeErasure {
   }
 
   get #needsReview(): boolean {
-    return this.#reviewedAt !== this.#host.store.settings.restarts;
+    const { settings, history } = this.#host.store;
+    return this.#reviewed?.restarts !== settings.restarts || this.#reviewed.lastLoad !== history.lastLoad;
   }
 
-  /** Runs after a start and after a snapshot, because either may have brought another history. */
+  /** Runs after a start, a snapshot or a load, because each may have brought another history, or lost databases back. */
   async #review(): Promise<void> {
     const { store, node } = this.#host;
     const { restarts } = store.settings;
-    if (!(await this.#copies.noteLost(this.#completed))) return;
+    const { lastLoad } = store.history;
+    if (!(await this.#copies.noteLost(this.#completed, lastLoad))) return;
     // A node without data doesn't know its history yet.
     if (node.commitIndex === 0 && this.#completed.length > 0) return;
-    this.#reviewedAt = restarts;
+    this.#reviewed = { restarts, lastLoad };
     const own = this.#completed.filter((erasure) => erasure <= this.#newest);
     if (own.length < this.#completed.length) this.#remember(own);
   }

@@ -1,4 +1,4 @@
-import type { LogIndex } from "../../base/mod.ts";
+import { type LogIndex, logIndex } from "../../base/mod.ts";
 import { UncommittedItems } from "../../consensus/node/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 
@@ -25,6 +25,7 @@ export class FrameHistory {
   #newest: LogIndex;
   /** Number of committed page versions in the log. Every reader keeps all of them in its page index. */
   #pageVersions = 0;
+  #lastLoad = logIndex(0);
 
   /** `frames` covers the log entries after the checkpoint. */
   constructor(base: BaseShape, baseChecksum: bigint, frames: readonly EntryFrames[]) {
@@ -41,6 +42,11 @@ export class FrameHistory {
   /** Index of the last committed entry, whether or not it changed a page. This is the snapshot that a new read sees. */
   get newest(): LogIndex {
     return this.#newest;
+  }
+
+  /** Index of the last entry that has replaced the whole database since the node started, or 0. */
+  get lastLoad(): LogIndex {
+    return this.#lastLoad;
   }
 
   /** Size and rolling checksum of the newest committed database. */
@@ -80,6 +86,7 @@ export class FrameHistory {
     for (const entryFrames of this.ahead.take(through)) {
       this.#committed.push(entryFrames);
       this.#pageVersions += entryFrames.pgnos.length;
+      if (entryFrames.image !== null) this.#lastLoad = entryFrames.index;
     }
   }
 

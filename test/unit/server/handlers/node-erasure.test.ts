@@ -15,7 +15,10 @@ function verdictOn(own: number, through: number): Promise<string | null> {
   };
   const host = {
     cluster: { watch, others: [{ id: "till", address: "till:4002" }] },
-    store: { settings: { current: own === 0 ? {} : { erasure: own }, watch: () => undefined } },
+    store: {
+      settings: { current: own === 0 ? {} : { erasure: own }, watch: () => undefined },
+      watchLoads: () => undefined,
+    },
     network: { call: async () => ({ type: "answered", value: { through } }) },
   } as unknown as Host;
   const log = { log: () => undefined };
