@@ -45,10 +45,16 @@ const isTaken = (files: Files, dir: string, place: string): boolean =>
 
 /** Moves all files of the node, except its saved copies, into a subdirectory of their own, and returns its path. Throws FileError. */
 export function setAside(files: Files, dir: string): string {
+  // Without its mark, nothing would ever delete or erase the data that a replica has set aside itself.
+  if (files.exists(dataPaths.setAsideMark(dir))) moveToNewPlace(files, dataPaths.damagedDir(dir), dir);
+  return moveToNewPlace(files, dir, dir);
+}
+
+function moveToNewPlace(files: Files, from: string, dir: string): string {
   let number = 1;
-  while (isTaken(files, dir, `${dir}/damaged-${number}`)) number++;
+  while (isTaken(files, from, `${dir}/damaged-${number}`)) number++;
   const place = `${dir}/damaged-${number}`;
   const kinds = ["log", "spare", "checkpoint", "image", "vote", "replacement", "identity", "mark", "local"] as const;
-  clearFiles(files, dir, kinds, { moveTo: place, deleting: ["spare"] });
+  clearFiles(files, from, kinds, { moveTo: place, deleting: ["spare"] });
   return place;
 }

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { createHasher, logIndex, Prng } from "../../../../src/core/base/mod.ts";
 import { markDamaged, ReplicaRecord } from "../../../../src/core/cluster/copy/replica-record.ts";
 import { planStart, prepareCopy } from "../../../../src/core/cluster/copy/startup.ts";
+import { setAside } from "../../../../src/core/cluster/membership/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { FileError, readText, replaceText } from "../../../../src/core/ports/mod.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
@@ -64,6 +65,15 @@ test.for([true, false])("peers.json may list a damaged replica only without a vo
   replaceText(files, "/data/raft/peers.json", JSON.stringify(peers), "synced");
   expect(start(files)).toEqual(isReplica ? null : expect.stringContaining("whose copy was damaged"));
   expect(files.exists("/data/db.sqlite")).toBe(!isReplica);
+});
+
+test("a repair takes along the data that a replica has set aside, so that erasures reach it", () => {
+  const files = replicaDisk();
+  markDamaged(files, config);
+  start(files);
+  setAside(files, "/data");
+  expect(readText(files, "/data/damaged/db.sqlite")).toBeNull();
+  expect(readText(files, "/data/damaged-1/db.sqlite")).toBe("pages");
 });
 
 test("setting data aside resumes after a power cut at any step", () => {
