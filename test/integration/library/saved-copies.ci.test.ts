@@ -206,6 +206,7 @@ test("a database that was dropped while the replica was away is erased from the 
   await administer(site.hub(), "/erase", "");
   expect(site.holders("SECRET-b")).toEqual([]);
   expect(site.valueIn("replaced.sqlite", allNames)).toBe("a");
+  expect(site.fleet.lines.join("\n")).toMatch(/either dropped or lost, .*: b$.*without dropped databases: b$/ms);
 });
 
 test.for([

@@ -77,6 +77,7 @@ export class CopyErasure {
       if (comparison === null) return false;
       const { erasure, isErasing } = comparison;
       if (!isErasing && (erasure === null || completed.includes(erasure))) this.#recordLost(comparison.copies);
+      else this.#warnOfDoubt(comparison.copies);
       return true;
     });
   }
@@ -147,7 +148,10 @@ export class CopyErasure {
     if (reply?.type === "disk-full" && hasRoom) reply = await this.#finish({ ...task, hasRoom: false });
     if (reply?.type === "corrupt" || reply?.type === "disk-full") await this.#delete(name, "file", reply.reason);
     if (reply?.type === "done")
-      this.#ports.log.log("store", `${this.#ports.dir}/${name} is rewritten without dropped databases`);
+      this.#ports.log.log(
+        "store",
+        `${this.#ports.dir}/${name} is rewritten without dropped databases${listOf(databases)}`,
+      );
   }
 
   async #finish(task: CopyTask): Promise<CopyReply | null> {
@@ -159,7 +163,8 @@ export class CopyErasure {
   async #delete(name: string, form: "file" | "directory", reason: string): Promise<boolean> {
     const { log, dir } = this.#ports;
     if ((await this.#ask({ type: "delete", name, form }))?.type !== "done") return false;
-    log.log("store", `${dir}/${name} is deleted, because it may contain databases that have to be erased: ${reason}`);
+    const subject = form === "file" ? `${dir}/${name}` : `the data in ${dir}/${name}`;
+    log.log("store", `${subject} is deleted, because it may contain databases that have to be erased: ${reason}`);
     return true;
   }
 
@@ -188,6 +193,17 @@ export class CopyErasure {
     return new Set(readText(this.#ports.files, this.#lostPath)?.match(/\d+/g)?.map(Number));
   }
 
+  #warnOfDoubt(copies: readonly CopyFindings[]): void {
+    const { log, dir } = this.#ports;
+    const lost = this.#readLost();
+    const notice = "has databases that the cluster has either dropped or lost, which the next erasure removes";
+    for (const copy of copies) {
+      const doubtful = copy.type === "read" ? copy.missing.filter(({ identity }) => !lost.has(identity)) : [];
+      if (doubtful.length === 0) continue;
+      log.log("store", `warning: ${dir}/${copy.name} ${notice}${listOf(doubtful.map(({ name }) => name))}`);
+    }
+  }
+
   #recordLost(copies: readonly CopyFindings[]): void {
     const { files, log, dir } = this.#ports;
     const identities = new Set<number>();
@@ -196,14 +212,19 @@ export class CopyErasure {
       const lost = copy.type === "read" ? copy.missing.filter(({ identity }) => identity > 0) : [];
       for (const { identity } of lost) identities.add(identity);
       if (lost.length === 0) continue;
-      const names = lost.slice(0, loggedNamesMax).map(({ name }) => name);
-      const rest = lost.length > names.length ? ` and ${lost.length - names.length} more` : "";
       const notice = "has databases that the cluster has lost, which no erasure removes";
-      log.log("store", `${dir}/${copy.name} ${notice}: ${names.join(", ")}${rest}`);
+      log.log("store", `${dir}/${copy.name} ${notice}${listOf(lost.map(({ name }) => name))}`);
     }
     const text = [...identities].join("\n");
     if (text !== (readText(files, this.#lostPath) ?? "")) replaceText(files, this.#lostPath, text, "synced");
   }
+}
+
+/** Returns the end of a log line that names databases. */
+function listOf(names: readonly string[]): string {
+  if (names.length === 0) return "";
+  const rest = names.length > loggedNamesMax ? ` and ${names.length - loggedNamesMax} more` : "";
+  return `: ${names.slice(0, loggedNamesMax).join(", ")}${rest}`;
 }
 
 const isFile = ({ cause }: SavedCopy): boolean => savedCopyRules[cause].erasure === "rewrite";
