@@ -33,9 +33,11 @@ const commonFlags: readonly OptionName[] = [
   "raft-addr",
   "join",
   "cluster-key",
+  "auth",
   "fk",
   "memory-max",
   "auto-backup",
+  "version",
 ];
 
 const examples = `Examples:
@@ -73,8 +75,9 @@ function commandsText(commands: CommandSentences): string {
 function groupedFlagsText(): string {
   const common = commonFlags.map((name) => listed(name, optionTable[name]));
   const isCommon = (name: string): boolean => commonFlags.some((one) => one === name);
-  const groups = Object.entries<Options>(optionGroups).map(([title, table]) => {
+  const groups = Object.entries<Options>(optionGroups).flatMap(([title, table]) => {
     const others = Object.entries(table).filter(([name]) => !isCommon(name));
+    if (others.length === 0) return [];
     return `${title}:\n${optionsText(others.map(([name, option]) => listed(name, option)))}`;
   });
   return [`Common flags:\n${optionsText(common)}`, ...groups].join("\n");

@@ -37,9 +37,7 @@ export async function openDataDir(
     const identity = prepareCopy({ files, entropy, hasher }, config);
     if (!identity.ok) return refuse(identity.error);
     const { isNew, notices } = identity.value;
-    const state = isNew
-      ? "no node state, so this node is new"
-      : "the data of an earlier run, so this node continues from it";
+    const state = isNew ? "no node state, so this node is new" : "the data of an earlier run of this node";
     log.log(system.program, `${dataDir} has ${state}`);
     for (const notice of notices) log.log("store", notice);
     const modifiedMs = (name: string): number => files.modifiedMs(`${dataDir}/${name}`);

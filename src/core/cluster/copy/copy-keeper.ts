@@ -162,7 +162,7 @@ export class CopyKeeper {
     if (decision === "contradict") this.contradict("it lacks entries that were committed");
     if (!mayVote && facts.isMember && !isReplacing(this.#state)) this.#historyCheck.heard(message);
     if (decision === "save-first") void this.#saveBeforeReceiving(message);
-    if (decision === "discard") this.#discard();
+    if (decision === "discard-data") this.#discard();
     return decision === "deliver";
   }
 

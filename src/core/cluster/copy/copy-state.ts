@@ -14,10 +14,11 @@
  * | damaged                                | database as above                                        | until the switch       |
  *
  *     following ─> saving ─> saved ─> following, once the leader's snapshot is installed
- *         │                    └────> restart without data
- *         └─> contradicted ─┬─> downloading ─> switching ─> restart with the new database
- *                     lost ─┘        └─────────────┴─> the state before, after a failure
+ *                              └────> restart without data
+ *     following ─> contradicted ─> downloading ─> switching ─> restart with the new database
+ *                          lost ─> downloading ─> switching ─> restart with the new database
  *
+ * A failed download or switch returns to the state before it, and a contradicted node that gets a vote follows again.
  * A guest can also go from `following` to `downloading`, because its hub tells it that their histories differ.
  */
 import type { LogIndex } from "../../base/mod.ts";
@@ -67,6 +68,7 @@ export function needsReplacement(state: CopyState): boolean {
 export function nextState(state: CopyState, event: CopyEvent): CopyState {
   const standing = standingOf(state);
   const becomes = (next: Standing): CopyState => {
+    // Only a replacement ends these states, although a save or an installation may still finish in them.
     if (needsReplacement(state)) return state;
     return isReplacing(state) ? { ...state, standing: next } : next;
   };
@@ -108,7 +110,15 @@ export interface MessageFacts {
   readonly commitIndex: LogIndex;
 }
 
-export type MessageDecision = "deliver" | "ignore" | "save-first" | "discard" | "contradict";
+export type MessageDecision =
+  | "deliver"
+  | "ignore"
+  /** Save the database, and deliver the message only when it comes again. */
+  | "save-first"
+  /** Restart without the node's data, which is saved. */
+  | "discard-data"
+  /** Ignore this message and all later ones. */
+  | "contradict";
 
 export function decideMessage(state: CopyState, facts: MessageFacts): MessageDecision {
   if (isReplacing(state) || needsReplacement(state)) return "ignore";
@@ -117,6 +127,6 @@ export function decideMessage(state: CopyState, facts: MessageFacts): MessageDec
   if (facts.deniesCommit && !isSurvivor) return "contradict";
   if (facts.threat === "none") return "deliver";
   if (state.type === "saved" && state.index === facts.commitIndex)
-    return facts.threat === "recovery-lacks" ? "discard" : "deliver";
+    return facts.threat === "recovery-lacks" ? "discard-data" : "deliver";
   return state.type === "saving" || !facts.isOpen ? "ignore" : "save-first";
 }

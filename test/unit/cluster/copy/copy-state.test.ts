@@ -36,7 +36,7 @@ test.for<[string, CopyState, Partial<MessageFacts>, string]>([
   ["a recovery before the node is open", following, { ...lacks, isOpen: false }, "ignore"],
   ["a recovery during the save", saving, lacks, "ignore"],
   ["a recovery that may lack saved entries", saved, mayLack, "deliver"],
-  ["a recovery that lacks saved entries", saved, lacks, "discard"],
+  ["a recovery that lacks saved entries", saved, lacks, "discard-data"],
   ["a recovery after commits that the saved copy lacks", saved, { ...lacks, commitIndex: logIndex(8) }, "save-first"],
   ["a denied commit", following, { deniesCommit: true }, "contradict"],
   ["a member's commit that a recovery denies", following, { ...lacks, deniesCommit: true }, "save-first"],
