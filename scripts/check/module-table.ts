@@ -312,7 +312,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cluster/identity": { modules: ["base", "ports", "consensus/raft", "cluster/replication"], types: ["config"] },
   "cluster/copy": {
-    modules: ["base", "ports", "consensus/raft", "storage/work", "cluster/identity"],
+    modules: ["storage/log", "base", "ports", "consensus/raft", "storage/work", "cluster/identity"],
     types: ["config", "consensus/node", "peers/transport", "storage/files", "storage/threads", "cluster/replication"],
   },
   "cluster/host": {

@@ -84,17 +84,40 @@ variant("a replica whose next entry changes a bad page goes on", async () => {
   await shows(till, "old new");
 });
 
-test("without its hub, a damaged replica serves nothing and destroys nothing", async () => {
+test.for(roles)("without its hub, the %s serves its intact tables, and heals when the hub is back", async (role) => {
+  const { fleet, hub, hubOptions, start, spoil } = await setUp(role);
+  const sql = "SELECT hex(substr(data, 450000, 60000)) AS part FROM ballast";
+  const expected = await hub.query(sql);
+  await hub.close();
+  spoil("db.sqlite", 500_000, 500_010);
+  for (const isLastRun of [false, true]) {
+    const till = await start();
+    const live = till.live(allRows)[Symbol.asyncIterator]();
+    await live.next();
+    for (let round = 0; round < 3; round++) {
+      const reads = await Promise.allSettled([rowsOf(till), till.query(sql), rowsOf(till)]);
+      const message = expect.stringMatching(/is corrupt\. This node needs no repair: it copies the database again/);
+      expect(reads).toMatchObject([{ value: "old" }, { reason: { message } }, { value: "old" }]);
+    }
+    expect((await till.copyStatus()).problem).toContain("copies the database again once it reaches its cluster");
+    if (!isLastRun) {
+      await till.close();
+      continue;
+    }
+    const back = await fleet.hub("hub", hubOptions);
+    await back.execute("INSERT INTO t VALUES('new')");
+    await expect.poll(async () => (await live.next()).value, { timeout: 60_000 }).toEqual([{ xs: "old new" }]);
+    expect(await till.query(sql)).toEqual(expected);
+  }
+  expect(fleet.lines.join()).not.toContain("'repair'");
+});
+
+test("without its hub, a replica that can verify nothing serves nothing and destroys nothing", async () => {
   const { fleet, hub, hubOptions, start, path, spoil } = await setUp("outbound-only replica");
   await hub.close();
-  spoil("db.sqlite", 5000, 5010);
+  spoil("checkpoint");
   const before = readFileSync(path("db.sqlite"));
-  const till = await start();
-  await expect(rowsOf(till)).rejects.toThrow("is corrupt");
-  await expect(rowsOf(till)).rejects.toMatchObject({
-    code: "UNAVAILABLE",
-    message: expect.stringContaining("damaged"),
-  });
+  await expect(start()).rejects.toMatchObject({ code: "UNAVAILABLE", message: expect.stringContaining("damaged") });
   expect(readFileSync(path("damaged/db.sqlite")).equals(before)).toBe(true);
   fleet.copy("till", "clone");
   await expect(fleet.node("clone")).rejects.toThrow("whose copy was damaged");
@@ -102,6 +125,28 @@ test("without its hub, a damaged replica serves nothing and destroys nothing", a
   fleet.write("clone/raft/peers.json", JSON.stringify([{ id: "till", address: survivor.raftAddr }]));
   await expect(fleet.node("clone", survivor).then(() => "opened")).rejects.toThrow("whose copy was damaged");
   await fleet.hub("hub", hubOptions);
+  await shows(await start(), "old");
+});
+
+test("a guest whose link has died unnoticed serves its intact tables", async () => {
+  const { fleet, start, spoil } = await setUp("guest");
+  spoil("db.sqlite", 500_000, 500_010);
+  const till = await start();
+  fleet.link.goOffline();
+  await expect(till.query("SELECT length(hex(data)) FROM ballast")).rejects.toThrow("needs no repair");
+  expect(await rowsOf(till)).toBe("old");
+});
+
+test("an open guest that has lost its copy and then its link works again once it has a copy", async () => {
+  const { fleet, start, path, spoil } = await setUp("guest");
+  spoil("db.sqlite", 500_000, 500_010);
+  const till = await start();
+  await expect(till.query("SELECT length(hex(data)) FROM ballast")).rejects.toThrow("is corrupt");
+  fleet.link.goOffline();
+  await expect(rowsOf(till)).rejects.toMatchObject({ code: "UNAVAILABLE" });
+  expect(existsSync(path("damaged/db.sqlite"))).toBe(true);
+  fleet.link.goOnline();
+  fleet.link.disconnect();
   await shows(till, "old");
 });
 

@@ -9,6 +9,7 @@ import type { Config } from "../../config/mod.ts";
 import type { EntryId, Message } from "../../consensus/raft/mod.ts";
 import type { Logger, RuntimePorts } from "../../ports/mod.ts";
 import type { CommitMark } from "../../storage/files/mod.ts";
+import { repairAdvice } from "../../storage/log/mod.ts";
 import type { Identity } from "../identity/mod.ts";
 import type { FetchedSnapshot } from "../replication/mod.ts";
 import { CopyAge } from "./copy-age.ts";
@@ -28,7 +29,7 @@ import type { DamagePolicy } from "./damage-policy.ts";
 import { HistoryCheck } from "./history-check.ts";
 import { leaveMark } from "./marks.ts";
 import { notOpen, Replacement } from "./replacement.ts";
-import { markDamaged, mayVote, ReplicaRecord } from "./replica-record.ts";
+import { isRecordedReplica, markDamaged, mayVote, ReplicaRecord, unlessFileError } from "./replica-record.ts";
 import { hasSurvivorCopy, saveDatabase } from "./saved-copies.ts";
 
 export interface CopyKeeperOptions {
@@ -43,7 +44,7 @@ export interface CopyKeeperOptions {
   download(from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>>;
   /** Called once the next start is certain to discard the data of a survivor, or to adopt a replacement. */
   restart(cause: "survivor" | "replacement"): void;
-  fail(reason: string): void;
+  fail(reason: string, isDamage?: true): void;
 }
 
 export interface CopyStatus {
@@ -52,6 +53,10 @@ export interface CopyStatus {
   readonly problem?: string;
 }
 
+const leaderAnswerMsMax = 2_000;
+const copyAgainAdvice = "This node needs no repair: it copies the database again as soon as it reaches its cluster";
+const damagedCopyProblem =
+  "this node's copy is damaged, so it serves only the intact pages, and copies the database again once it reaches its cluster";
 const lostCopyProblem = "this node's copy was damaged, so it serves nothing until it has copied the database again";
 
 export class CopyKeeper {
@@ -83,7 +88,9 @@ export class CopyKeeper {
   // What others may know
 
   get status(): CopyStatus {
-    const { age, problem } = this;
+    const { age } = this;
+    const damage = this.#state.type === "damaged" ? damagedCopyProblem : null;
+    const problem = [damage, this.problem].filter((one) => one !== null).join("; ") || null;
     return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
   }
 
@@ -145,10 +152,45 @@ export class CopyKeeper {
     else this.contradict(reason);
   }
 
+  // Damage
+
+  /** Called when a read has met a corrupt page. Returns null if the run has to end, and otherwise resolves to the error for that read. */
+  pageDamaged(reason: string): Promise<string> | null {
+    if (!this.#healsItself) return null;
+    const error = this.explain(reason);
+    if (this.#state.type === "following") this.#options.log.log("store", error);
+    this.#change({ type: "damaged", reason });
+    if (this.#state.type !== "damaged") return null;
+    return this.#endIfLeaderAnswers().then(() => error);
+  }
+
+  /** The link may have died unnoticed. If it works, the restart begins before the failed read can be retried, so that the retry waits for the new copy. */
+  async #endIfLeaderAnswers(): Promise<void> {
+    const { cluster, network } = this.#host;
+    const address = cluster.leader && (network.addressOf(cluster.leader) ?? cluster.addressOf(cluster.leader));
+    if (address === null) return;
+    const answer = await network.call(address, "node-meta", {}, { timeoutMs: leaderAnswerMsMax });
+    if (answer.type === "answered" && this.#host.isOpen) this.#endIfDamaged();
+  }
+
+  /** Storage advises a repair, because it doesn't know whether its node votes. */
+  explain(damage: string): string {
+    return this.#healsItself ? damage.replace(repairAdvice, copyAgainAdvice) : damage;
+  }
+
   /** Called when damage has ended the run. Returns whether the next run will set the data aside and copy it again. */
   damaged(): "restart" | "stop" {
     const { ports, config, damagePolicy } = this.#options;
     return damagePolicy.copiesAgain && markDamaged(ports.files, config) ? "restart" : "stop";
+  }
+
+  get #healsItself(): boolean {
+    const { ports, config, damagePolicy } = this.#options;
+    return damagePolicy.copiesAgain && unlessFileError(() => isRecordedReplica(ports.files, config), false);
+  }
+
+  #endIfDamaged(): void {
+    if (this.#state.type === "damaged") this.#options.fail(this.#state.reason, true);
   }
 
   // Messages from other nodes
@@ -160,15 +202,18 @@ export class CopyKeeper {
     const facts = this.#factsOf(message, mayVote);
     const decision = decideMessage(this.#state, facts);
     if (decision === "contradict") this.contradict("it lacks entries that were committed");
-    if (!mayVote && facts.isMember && !isReplacing(this.#state)) this.#historyCheck.heard(message);
+    const isChecked = !mayVote && facts.isMember && !isReplacing(this.#state) && this.#state.type !== "damaged";
+    if (isChecked) this.#historyCheck.heard(message);
     if (decision === "save-first") void this.#saveBeforeReceiving(message);
     if (decision === "discard-data") this.#discard();
+    if (decision === "copy-again") this.#endIfDamaged();
     return decision === "deliver";
   }
 
   #factsOf(message: Message, mayVote: boolean): MessageFacts {
     const { node, isOpen } = this.#host;
     return {
+      isFromLeader: message.type === "append-entries" || message.type === "install-snapshot",
       threat: this.#threatOf(message),
       deniesCommit: !mayVote && node.isCommitDeniedBy(message),
       isMember: this.#isMember,
@@ -240,6 +285,7 @@ export class CopyKeeper {
    * Supersedes a call that is still downloading.
    */
   async replace(from: NodeId, at: EntryId): Promise<string | null> {
+    this.#endIfDamaged();
     const refusal = this.#refusalToReplace();
     if (refusal !== null) return refusal;
     if (this.#state.type === "switching") return this.#state.end;

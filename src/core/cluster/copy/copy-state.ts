@@ -10,12 +10,13 @@
  * | of this node's entries                 | the leader's snapshot or restarts without data           |                        |
  * | the leader of a node without a vote    | the node downloads the leader's database without Raft,   | its service, until the |
  * | has lost writes, or was restored       | saves its own, and switches to the new one in a restart  | switch                 |
- * | the data of a node without a vote is   | the next run sets the data aside, and downloads a        | the damaged files,     |
- * | damaged                                | database as above                                        | until the switch       |
+ * | the data of a node without a vote is   | the node serves its intact pages until it has a leader.  | the damaged files,     |
+ * | damaged                                | The next run sets the data aside, and downloads as above | until the switch       |
  *
  *     following ─> saving ─> saved ─> following, once the leader's snapshot is installed
  *                              └────> restart without data
  *     following ─> contradicted ─> downloading ─> switching ─> restart with the new database
+ *     following ─> damaged ─> restart without data, as `lost`, once a leader is heard
  *                          lost ─> downloading ─> switching ─> restart with the new database
  *
  * A failed download or switch returns to the state before it, and a contradicted node that gets a vote follows again.
@@ -33,6 +34,8 @@ export type Standing =
   | { readonly type: "saved"; readonly index: LogIndex }
   /** The leader has another history. The node ignores it, and serves its copy until that is replaced. */
   | { readonly type: "contradicted" }
+  /** A page is corrupt. Every page is verified when it is read, so the others are served while no leader could replace the copy. */
+  | { readonly type: "damaged"; readonly reason: string }
   /** It was damaged, and nothing is left to serve. Replaying the leader's log would show old states, so it needs a whole new copy. */
   | { readonly type: "lost" };
 
@@ -48,6 +51,7 @@ export type CopyEvent =
   | { readonly type: "save-ended"; readonly index: LogIndex }
   | { readonly type: "snapshot-installed" }
   | { readonly type: "contradicted" }
+  | { readonly type: "damaged"; readonly reason: string }
   /** The node has a vote, so its copy can't be replaced any more. */
   | { readonly type: "promoted" }
   | { readonly type: "download-began"; readonly attempt: AbortController }
@@ -81,6 +85,8 @@ export function nextState(state: CopyState, event: CopyEvent): CopyState {
       return standing.type === "saved" ? becomes({ type: "following" }) : state;
     case "contradicted":
       return becomes({ type: "contradicted" });
+    case "damaged":
+      return state.type === "following" ? event : state;
     case "promoted":
       return state.type === "contradicted" ? { type: "following" } : state;
     case "download-began":
@@ -101,6 +107,7 @@ export type MessageThreat =
   | "recovery-lacks";
 
 export interface MessageFacts {
+  readonly isFromLeader: boolean;
   readonly threat: MessageThreat;
   /** Whether the node never votes, and the message names another term for one of its committed entries. */
   readonly deniesCommit: boolean;
@@ -117,11 +124,14 @@ export type MessageDecision =
   | "save-first"
   /** Restart without the node's data, which is saved. */
   | "discard-data"
+  /** Restart, to set the damaged data aside and copy the sender's. */
+  | "copy-again"
   /** Ignore this message and all later ones. */
   | "contradict";
 
 export function decideMessage(state: CopyState, facts: MessageFacts): MessageDecision {
   if (isReplacing(state) || needsReplacement(state)) return "ignore";
+  if (state.type === "damaged") return facts.isFromLeader ? "copy-again" : "ignore";
   // The survivors of a recovery have their own procedure, whether they vote or not.
   const isSurvivor = facts.isMember && facts.threat !== "none";
   if (facts.deniesCommit && !isSurvivor) return "contradict";

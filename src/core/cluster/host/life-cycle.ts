@@ -26,6 +26,8 @@ interface LifeCycleParts {
   /** Whether all threads must start before the node opens. */
   readonly startsAllFirst: boolean;
   dispatch(event: NodeEvent): void;
+  /** Returns a report of damage with the advice that fits this node. */
+  explain(damage: string): string;
   startReaders(): void;
 }
 
@@ -118,8 +120,9 @@ export class LifeCycle {
     this.#stopped?.();
   }
 
-  fail(reason: string, type: "internal" | "superseded" = "internal", isDamage = false): void {
+  fail(cause: string, type: "internal" | "superseded" = "internal", isDamage = false): void {
     if (this.isOver) return;
+    const reason = isDamage ? this.#parts.explain(cause) : cause;
     const inOpening = this.#state === "opening";
     this.#state = "failed";
     this.#parts.nodeTimers.stop();

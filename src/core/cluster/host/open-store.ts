@@ -31,7 +31,8 @@ interface OpenStoreOptions {
 }
 
 /** Callbacks of an open store. `dispatch` receives the events that affect checkpoints. */
-interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "ran" | "reported" | "log" | "failed"> {
+interface OpenStoreEvents
+  extends Pick<ReaderPoolEvents, "pagesRead" | "ran" | "reported" | "log" | "outlives" | "failed"> {
   dispatch(event: NodeEvent): void;
 }
 

@@ -71,6 +71,7 @@ const stateNames: Readonly<Record<RoleName, string>> = {
 };
 
 function raftReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObject {
+  const { problem: copyProblem } = host.copy.status;
   const { commitIndex, lastIndex, checkpointIndex, raftStatus } = host.node;
   const { members } = host.cluster.configuration;
   const voter = members.some((member) => member.id === host.cluster.id && member.voter);
@@ -93,7 +94,7 @@ function raftReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObjec
       ["LogLevel", config.raftLogLevel],
     ]),
     copy_age_ms: host.copy.age.ms,
-    ...(host.copy.problem !== null && { copy_problem: host.copy.problem }),
+    ...(copyProblem !== undefined && { copy_problem: copyProblem }),
     fsm_pending: 0,
     last_contact: lastContact(host),
     last_log_index: lastIndex,

@@ -12,6 +12,7 @@ const following = { type: "following" } as const;
 const saving = { type: "saving" } as const;
 const saved = { type: "saved", index: logIndex(7) } as const;
 const contradicted = { type: "contradicted" } as const;
+const damaged = { type: "damaged", reason: "page 2 is corrupt" } as const;
 const lost = { type: "lost" } as const;
 const attempt = new AbortController();
 const end = Promise.resolve(null);
@@ -19,6 +20,7 @@ const downloading = { type: "downloading", standing: following, attempt } as con
 const switching = { type: "switching", standing: lost, end } as const;
 
 const ordinary: MessageFacts = {
+  isFromLeader: true,
   threat: "none",
   deniesCommit: false,
   isMember: true,
@@ -47,6 +49,8 @@ test.for<[string, CopyState, Partial<MessageFacts>, string]>([
     "contradict",
   ],
   ["a message for a contradicted copy", contradicted, lacks, "ignore"],
+  ["a leader's message for a damaged copy", damaged, {}, "copy-again"],
+  ["a candidate's message for a damaged copy", damaged, { isFromLeader: false }, "ignore"],
   ["a message for a lost copy", lost, {}, "ignore"],
   ["a message during a download", downloading, { deniesCommit: true }, "ignore"],
   ["a message during a switch", switching, {}, "ignore"],
@@ -71,6 +75,8 @@ test.for<[string, CopyState, CopyEvent[], CopyState]>([
     [{ type: "download-began", attempt }, { type: "switch-began", end }, failure],
     lost,
   ],
+  ["a corrupt page makes a copy damaged", following, [damaged], damaged],
+  ["a copy that is being saved can't wait for a leader", saving, [damaged], saving],
   ["a voter listens to its leader again", contradicted, [{ type: "promoted" }], following],
   ["only a replacement brings a lost copy back", lost, [contradicted, installed, { type: "promoted" }], lost],
 ])("%s", ([, state, events, expected]) => {

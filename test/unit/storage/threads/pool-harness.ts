@@ -162,6 +162,7 @@ export class ReadDouble implements ReadJob {
 }
 
 export class PoolHarness {
+  outlivesDamage = false;
   readonly cells = new CancelTokenPool();
   readonly history = new FrameHistory({ index: logIndex(0), file: "db.sqlite", pageSize: 4096, pageCount: 0 }, 0n, []);
   readonly threads: ThreadDouble[] = [];
@@ -231,6 +232,7 @@ export class PoolHarness {
         reported: ({ type }) => this.events.push(type),
         pagesRead: (ask, bytes) => this.events.push(`pages for ${ask}: ${bytes?.length}`),
         log: (line) => this.events.push(`log: ${line}`),
+        outlives: (damage) => (this.outlivesDamage ? Promise.resolve(`${damage}, but the node goes on`) : null),
         failed: (reason) => this.events.push(`failed: ${reason}`),
       },
     );

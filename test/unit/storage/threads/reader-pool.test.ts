@@ -504,6 +504,21 @@ describe("cancellation and thread failures in the reader pool", () => {
     expect(third.told).toEqual(["json"]);
   });
 
+  test("a reader thread that has met damage is replaced if the node goes on, and only its running read fails", async () => {
+    const harness = poolOf();
+    harness.outlivesDamage = true;
+    const running = harness.add();
+    const queued = harness.add();
+    harness.pool.dispatch();
+    harness.thread(0).begin(running.id);
+    harness.thread(0).say({ type: "failed", reason: "page 2 is corrupt", isDamage: true });
+    await expect.poll(() => running.told).toEqual(["broken: page 2 is corrupt, but the node goes on"]);
+    harness.thread(1).ready();
+    harness.thread(1).work();
+    expect(queued.told).toEqual(["json"]);
+    expect(harness.pins.size).toBe(0);
+  });
+
   test("the node fails if a reader thread repeatedly can't start or reports a fatal error", () => {
     const harness = new PoolHarness();
     for (const start of [0, 1]) harness.thread(start).die("no such file");
