@@ -86,6 +86,8 @@ export const sometimes: readonly string[] = [
   "logs found to differ",
   "conflicting entries cut off",
   "entries read from the disk for a follower that is behind",
+  "entries kept across a restart",
+  "follower served from entries kept across a restart",
   "part of a transaction replicated",
   "heartbeat ahead of entries",
   "loaded database sent to a follower",

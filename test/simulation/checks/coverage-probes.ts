@@ -19,6 +19,8 @@ export class CoverageProbes {
   readonly #coverage: Coverage;
   /** Nodes that have a part of another node's database on their disks. */
   readonly #fetching = new Set<string>();
+  /** The checkpoint with which each node has last started. */
+  readonly #startedAt = new Map<string, number>();
   #hadLeader = false;
 
   constructor(coverage: Coverage) {
@@ -33,13 +35,20 @@ export class CoverageProbes {
     if (path.endsWith("/fetch.tmp")) this.#fetching.add(name);
   }
 
-  engineOutput(message: FromEngine): void {
-    if (message.type === "entries")
-      this.#hit(
-        message.entries === null
-          ? "entries gone that a follower wants"
-          : "entries read from the disk for a follower that is behind",
-      );
+  engineOutput(name: string, message: FromEngine): void {
+    if (message.type === "recovered") {
+      this.#startedAt.set(name, message.checkpointIndex);
+      if (message.log.start.index < message.checkpointIndex) this.#hit("entries kept across a restart");
+    }
+    if (message.type !== "entries") return;
+    const { entries } = message;
+    this.#hit(
+      entries === null
+        ? "entries gone that a follower wants"
+        : "entries read from the disk for a follower that is behind",
+    );
+    if (entries !== null && entries.first <= (this.#startedAt.get(name) ?? 0))
+      this.#hit("follower served from entries kept across a restart");
   }
 
   stepped(name: string, before: NodeBefore, event: NodeEvent, effects: readonly NodeEffect[]): void {

@@ -193,7 +193,7 @@ export class RaftSafety {
   }
 
   engineOutput(name: string, message: FromEngine): void {
-    this.#probes.engineOutput(message);
+    this.#probes.engineOutput(name, message);
     this.#record(name).mirror.engineOutput(message, (index) => {
       const known = this.#committed[index];
       if (known === undefined)

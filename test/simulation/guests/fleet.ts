@@ -32,6 +32,9 @@ export class Fleet {
   readonly hubs: Nodes;
   readonly guests: Nodes;
   requests = 0;
+  /** The nodes that have begun to fetch a snapshot, once for each time. */
+  readonly fetchers: string[] = [];
+  readonly #stopping = new Set<string>();
   readonly #machines = new Map<string, ClusterNode>();
 
   constructor(sim: Simulation, rng: Rng) {
@@ -55,8 +58,10 @@ export class Fleet {
       pieceBytes: 16_384,
     };
     this.network.sites.set("far", { up: new SlowLine(line), down: new SlowLine(line), natIdleMs: 120_000 });
-    watchNodes((node) => {
-      this.#machines.set(present(sim.running, "a node's machine runs in a thread").name, node);
+    watchNodes((node, _event, effects) => {
+      const { name } = present(sim.running, "a node's machine runs in a thread");
+      this.#machines.set(name, node);
+      if (effects.some(({ type }) => type === "fetch-snapshot")) this.fetchers.push(name);
     });
   }
 
@@ -114,6 +119,13 @@ export class Fleet {
       );
   }
 
+  async stopCleanly(node: SimulatedNode): Promise<void> {
+    this.#stopping.add(node.name);
+    node.terminate();
+    await this.until(`${node.name} stops`, async () => !node.isUp);
+    this.#stopping.delete(node.name);
+  }
+
   /** Runs each step again and again until `work` is done. */
   async during(work: () => Promise<void>, steps: readonly (() => Promise<void>)[]): Promise<void> {
     let isOver = false;
@@ -137,7 +149,9 @@ export class Fleet {
     const node = new SimulatedNode(sim, this.network, store, edgeNode(name), {
       ...{ stopped: ignore, changing: ignore, faulted: ignore, ended: ignore },
       ...{ written: ignore, synced: ignore, engineOutput: ignore },
-      exited: (_code, words) => sim.fail(new Violation("no node stops", `${name}: ${words}`)),
+      exited: (code, words) => {
+        if (code !== 0 || !this.#stopping.has(name)) sim.fail(new Violation("no node stops", `${name}: ${words}`));
+      },
       logged: (line) => {
         if (/call \S+ of node \S+ failed/.test(line)) sim.fail(new Violation("no call throws", `${name}: ${line}`));
       },

@@ -91,7 +91,11 @@ export class GuestRun {
     const lying = Object.entries(lies).map(([name, lie]) => [name, () => this.#endure(name, lie)] as const);
     const rng = this.#rng;
     const episodes = [...rng.shuffled(faults).slice(0, rounds), ...rng.shuffled(lying).slice(0, rounds)];
-    for (const [name, play] of [...rng.shuffled(episodes), ["failing cards", () => this.#failCards()] as const]) {
+    const finale = Object.entries({
+      "failing cards": () => this.#failCards(),
+      "clean restarts": () => this.#restartCleanly(),
+    });
+    for (const [name, play] of [...rng.shuffled(episodes), ...finale]) {
       this.#sim.line("sim", `episode: ${name}`);
       await play();
       await this.#compare();
@@ -276,6 +280,30 @@ export class GuestRun {
       const read = textOf(await fleet.send(guest, "/db/query?level=none", contents));
       check(!read.includes("no such table"), "an empty database is never served as the copy", guest.name);
     }
+  }
+
+  /** The guests and a follower miss a few writes, and meanwhile all other nodes restart. */
+  async #restartCleanly(): Promise<void> {
+    const fleet = this.#fleet;
+    const rng = this.#rng;
+    await this.#sell(fleet.leader);
+    await this.#compare();
+    const absent = [...fleet.guests, ...fleet.hubs.filter((hub) => hub !== fleet.leader).slice(0, 1)];
+    const others = fleet.hubs.filter((hub) => !absent.includes(hub));
+    for (const node of absent) await fleet.stopCleanly(node);
+    fleet.fetchers.length = 0;
+    for (let left = rng.pick([1, 2, 3]); left > 0; left--) {
+      await this.#sell(fleet.leader);
+      for (const hub of rng.shuffled(others)) {
+        await fleet.stopCleanly(hub);
+        if (rng.chance(0.5)) hub.powerOff();
+      }
+      for (const hub of others) hub.start();
+      await fleet.reachLeader(others);
+    }
+    for (const node of absent) node.start();
+    await this.#compare();
+    check(fleet.fetchers.length === 0, "a clean restart costs no snapshot", `${fleet.fetchers} fetched one`);
   }
 
   /** Makes writes that the hub is going to lose. */

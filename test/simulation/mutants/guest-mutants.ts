@@ -4,6 +4,22 @@ const withGuests = { where: { voters: null, replicas: null, hasGuests: true }, s
 
 export const guestMutants: readonly Mutant[] = [
   {
+    name: "stop-forgets-kept-entries",
+    about: "after a clean restart of the hub, a guest or follower that has missed one write needs a snapshot",
+    file: "src/core/storage/files/storage.ts",
+    from: "start.index < this.#checkpointIndex ? record : null",
+    to: "start.index > this.#checkpointIndex ? record : null",
+    ...withGuests,
+  },
+  {
+    name: "restart-forgets-absent-guests",
+    about: "a sole hub that no guest has called since its start keeps no entries at its next checkpoint",
+    file: "src/core/cluster/replication/replication.ts",
+    from: "mayHaveTokens) this.committedEntries.areWanted = true;",
+    to: "mayHaveTokens) this.committedEntries.areWanted = false;",
+    ...withGuests,
+  },
+  {
     name: "guest-chooses-forward-id",
     about: "a guest uses a follower's next forward ID, whose write is then taken for a retry",
     file: "src/core/server/guests/guest-statements.ts",

@@ -37,18 +37,21 @@ export function toRecoveredNode(
 ): Outcome<RecoveredNode> {
   const { hardState, log, lastIndex, checkpointIndex, readableFrom, frames, logBytes } = recovered;
   const configurations: IndexedConfiguration[] = [{ index: known.index, configuration: known.configuration }];
+  const runs = termRuns(log.runs);
+  const checkpointTerm = runs.findLast(({ first }) => first <= checkpointIndex)?.term ?? log.start.term;
+  const checkpoint = { index: checkpointIndex, term: checkpointTerm };
   let clusterId: string | null = null;
   for (const membership of log.memberships) {
     const { index, body } = membership;
     const decoded = decodeConfiguration(body);
     if (!decoded.ok) return decoded;
-    if (!supersedes(membership, known.index, log.start)) continue;
+    if (!supersedes(membership, known.index, checkpoint)) continue;
     clusterId = decoded.value.clusterId;
     // The configuration of a snapshot may never have been an entry.
     if (index === known.index) configurations.pop();
     configurations.push({ index, configuration: decoded.value.configuration });
   }
-  const summary = { base: log.start, runs: termRuns(log.runs), bytes: log.entryBytes, configurations };
+  const summary = { base: log.start, runs, bytes: log.entryBytes, configurations };
   const committed = logIndex(Math.max(readableFrom, recovered.commitMark?.index ?? 0));
   const start = known.isForced
     ? forceConfiguration(summary, known.configuration)

@@ -2,6 +2,8 @@ import { dataPaths, type LogIndex, logIndex, type SegmentId, segmentId } from ".
 
 export const { databaseFile, checkpointFile, hardStateFile, truncationFile, snapshotFile, receiptsFile } = dataPaths;
 export const { commitMarkFile, logDir, changesDir } = dataPaths;
+/** In the log's directory: where the log began at the last clean stop, if that is before the checkpoint. */
+export const logStartFile = "start";
 /** Another node's database while it is being fetched. */
 export const fetchFile = "fetch.tmp";
 /** Placeholder that reserves disk space. It is deleted to free that space when the disk is full. */

@@ -1,9 +1,11 @@
-import { damaged, done, failed, type Hasher, type SegmentId, type Verified } from "../../base/mod.ts";
-import { type FileHandle, type Files, verifyStored } from "../../ports/mod.ts";
+import { damaged, done, failed, freeIfLong, type Hasher, type SegmentId, type Verified } from "../../base/mod.ts";
+import { FileError, type FileHandle, type Files, unlessDiskFull, verifyStored } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
+  decodeCheckpointRecord,
   decodeSegmentHeader,
   decodeTruncation,
+  encodeCheckpointRecord,
   encodeEndMark,
   encodeTruncation,
   entryHeaderBytes,
@@ -15,11 +17,12 @@ import {
   repairAdvice,
   SlotKind,
   segmentHeaderBytes,
+  settingsOf,
   type Truncation,
 } from "../log/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 import { isGone } from "./file-pages.ts";
-import { databaseFile, logDir, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
+import { databaseFile, logDir, logStartFile, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
 import { SlotFile } from "./slot-file.ts";
 
 type Disk = { readonly files: Files; readonly dir: string; readonly hasher: Hasher };
@@ -38,17 +41,23 @@ class SegmentReader {
     this.#dir = dir;
   }
 
-  /** Returns all bytes of the segment. They are valid until the next read. */
-  read(id: SegmentId): Uint8Array<ArrayBuffer> {
+  /** Returns the bytes of the segment. They are valid until the next read. */
+  read(id: SegmentId, bytesMax = Number.POSITIVE_INFINITY): Uint8Array<ArrayBuffer> {
     if (id === this.#lastId) return this.#buffer.subarray(0, this.#lastBytes);
     const handle = this.#files.open(segmentPath(this.#dir, id), "read");
-    const sizeBytes = handle.sizeBytes();
-    if (this.#buffer.length < sizeBytes) this.#buffer = new Uint8Array(sizeBytes);
-    const bytes = this.#buffer.subarray(0, sizeBytes);
-    this.#lastBytes = handle.readAt(bytes, 0);
-    this.#lastId = id;
-    handle.close();
-    return bytes.subarray(0, this.#lastBytes);
+    try {
+      const sizeBytes = Math.min(handle.sizeBytes(), bytesMax);
+      if (this.#buffer.length < sizeBytes) this.#buffer = new Uint8Array(sizeBytes);
+      this.#lastBytes = handle.readAt(this.#buffer.subarray(0, sizeBytes), 0);
+      this.#lastId = id;
+      return this.#buffer.subarray(0, this.#lastBytes);
+    } finally {
+      handle.close();
+    }
+  }
+
+  close(): void {
+    freeIfLong(this.#buffer);
   }
 }
 
@@ -74,6 +83,81 @@ export function recoverLog(
     slots.value.save(encodeTruncation(newestAt(files, dir, log.value.end)));
   slots.value.close();
   return log;
+}
+
+/** A log, and the point after which it begins. */
+export interface StartedLog {
+  readonly start: CheckpointRecord;
+  readonly log: RecoveredLog;
+}
+
+/** Records where the kept entries begin, or with null that there are none. A full disk costs only those entries. Throws FileError. */
+export function saveLogStart({ files, dir, hasher }: Disk, start: CheckpointRecord | null): void {
+  files.remove(`${logDir(dir)}/${logStartFile}`);
+  if (start === null) return;
+  const save = (): void => {
+    const slots = SlotFile.open(files, logDir(dir), logStartFile, SlotKind.logStart, hasher);
+    verifyStored(slots.ok, "a new file is whole");
+    try {
+      slots.value.save(encodeCheckpointRecord(start));
+    } finally {
+      slots.value.close();
+    }
+  };
+  unlessDiskFull(save, () => undefined);
+}
+
+/**
+ * Extends a recovered log backwards by the entries that checkpoints have kept for lagging followers and guests.
+ *
+ * This node doesn't need them, so the saved start is only a hint. It may be outdated by a crash, or by a release that doesn't know it. The
+ * entries are taken only if all are intact, if their hash chain leads to the checkpoint, and if a checkpoint would still keep them, which
+ * rules out a load or an erasure among them. Otherwise the log begins at the checkpoint, and a node that lags gets a snapshot.
+ */
+export function withKeptEntries(disk: Disk, record: CheckpointRecord, live: RecoveredLog): StartedLog {
+  const kept = readKeptEntries(disk, record);
+  if (kept === null) return { start: record, log: live };
+  const { entries } = kept.log;
+  entries.pushAll(live.entries.columns);
+  const memberships = [...kept.log.memberships, ...live.memberships];
+  const settings = [...kept.log.settings, ...live.settings];
+  return { start: kept.start, log: { ...live, entries, memberships, settings } };
+}
+
+function readKeptEntries(disk: Disk, record: CheckpointRecord): StartedLog | null {
+  const { files, dir, hasher } = disk;
+  const reader = new SegmentReader(files, dir);
+  try {
+    const payload = SlotFile.read(files, `${logDir(dir)}/${logStartFile}`, SlotKind.logStart, hasher);
+    const start = payload && decodeCheckpointRecord(payload);
+    if (!start?.ok) return null;
+    const erasure = (record.settings && settingsOf(record.settings).erasure) ?? 0;
+    if (start.value.index < erasure || start.value.index >= record.index) return null;
+    return scanKeptEntries(disk, reader, start.value, record);
+  } catch (error) {
+    if (error instanceof FileError) return null;
+    throw error;
+  } finally {
+    reader.close();
+  }
+}
+
+function scanKeptEntries(
+  { files, dir, hasher }: Disk,
+  reader: SegmentReader,
+  start: CheckpointRecord,
+  record: CheckpointRecord,
+): StartedLog | null {
+  const ids = segmentIdsOf(files.list(logDir(dir))).filter((id) => id >= start.segment && id <= record.segment);
+  if (start.position > 0 && ids[0] !== start.segment) return null;
+  const recovery = new LogRecovery(start, hasher, (pgno, bytes) => pageHash(hasher, pgno, bytes), record, "kept");
+  for (const id of ids) {
+    const bytes = id === record.segment ? reader.read(id, record.position) : reader.read(id);
+    if (!recovery.scan(id, bytes, false).ok) return null;
+  }
+  const log = recovery.finish();
+  const { index, entryChecksum } = log.entries.last;
+  return index === record.index && entryChecksum === record.entryChecksum ? { start, log } : null;
 }
 
 /** Describes the segment in which the log ends. Its size is 0 if it has no header yet, and perhaps no file. */

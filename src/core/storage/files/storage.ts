@@ -22,7 +22,7 @@ import {
 } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import { removeBase } from "./base-sums.ts";
-import { dropSnapshotSettings, RecordFile, renameBase, saveSnapshot } from "./checkpoint-file.ts";
+import { dropSnapshotSettings, initialRecord, RecordFile, renameBase, saveSnapshot } from "./checkpoint-file.ts";
 import { DiskSpaceGuard } from "./disk-space.ts";
 import {
   type AppendedEntries,
@@ -37,6 +37,7 @@ import { type OpenedDir, openDir, type StorageOptions } from "./open-dir.ts";
 import { PageVersions } from "./page-versions.ts";
 import { databaseFile, logDir, pendingFile, segmentIdsOf, segmentPath } from "./paths.ts";
 import type { PendingRows } from "./pending-rows.ts";
+import { saveLogStart, withKeptEntries } from "./recovery.ts";
 import { freeDiskSpace, giveUpReserve, withReserve } from "./reserve.ts";
 import type {
   CheckedImage,
@@ -136,7 +137,8 @@ export class Storage {
 
   private constructor(options: StorageOptions, opened: OpenedDir) {
     const { files, dir, hasher, entropy } = options;
-    const { record, log } = opened;
+    const { record } = opened;
+    const { start, log } = withKeptEntries(options, record, opened.log);
     this.#options = options;
     this.#hardStateSlots = opened.hardStateSlots;
     this.#hardState = opened.hardState;
@@ -147,8 +149,8 @@ export class Storage {
     this.answers = log.answers;
     this.cut = log.cut;
     this.#spares = new Spares(options);
-    this.#past = new PastSegments(files, dir, this.#spares, record.segment);
-    this.log = new EntryLog({ files, dir, hasher, entropy, spares: this.#spares }, log, record);
+    this.#past = new PastSegments(files, dir, this.#spares, start.segment);
+    this.log = new EntryLog({ files, dir, hasher, entropy, spares: this.#spares }, log, start);
     const { index, pageSize, pageCount } = record;
     const base = { index, file: databaseFile, pageSize, pageCount };
     this.versions = new PageVersions(files, dir, hasher, base, options.transactionBytes);
@@ -216,7 +218,8 @@ export class Storage {
 
   /** Size of the entries since the checkpoint. */
   get logBytes(): number {
-    return this.log.table.bytes;
+    const { table } = this.log;
+    return table.bytes - table.bytesThrough(this.#checkpointIndex);
   }
 
   /**
@@ -493,7 +496,10 @@ export class Storage {
     this.#spares.requestFailed(path);
   }
 
-  /** Closes everything, and renames the base file to `db.sqlite` if it was an image. No other thread may still be reading. */
+  /**
+   * Closes everything, renames the base file to `db.sqlite` if it was an image, and records where the kept entries begin. No other
+   * thread may still be reading.
+   */
   close(): void {
     this.log.close();
     this.versions.close();
@@ -502,6 +508,9 @@ export class Storage {
     if (this.versions.index.base.file !== databaseFile) this.#renameBase();
     const { files, dir, hasher } = this.#options;
     dropSnapshotSettings(files, dir, hasher);
+    const { start } = this.log.table;
+    const record = { ...initialRecord, ...start, ...this.log.startAfter(start.index) };
+    saveLogStart(this.#options, start.index < this.#checkpointIndex ? record : null);
   }
 
   #renameBase(): void {

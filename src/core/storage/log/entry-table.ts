@@ -182,10 +182,13 @@ export class EntryTable {
 
   /** Returns the lowest index, at least `after`, such that the entries from there to `through` total at most `bytesMax`. */
   keepWithin(after: LogIndex, through: LogIndex, bytesMax: number): LogIndex {
-    const bytesAt = (index: LogIndex): number =>
-      index === this.#start.index ? 0 : (this.#bytesThrough[this.#rowOf(index)] ?? 0);
-    const end = bytesAt(through);
-    return logIndex(partitionPoint(after, through, (index) => end - bytesAt(logIndex(index)) > bytesMax));
+    const end = this.bytesThrough(through);
+    return logIndex(partitionPoint(after, through, (index) => end - this.bytesThrough(logIndex(index)) > bytesMax));
+  }
+
+  /** Returns the total size of the entries up to `index`, which must be the start or in the table. */
+  bytesThrough(index: LogIndex): number {
+    return index === this.#start.index ? 0 : (this.#bytesThrough[this.#rowOf(index)] ?? 0);
   }
 
   truncateFrom(index: LogIndex): void {

@@ -49,6 +49,9 @@ export interface RecoveredLog {
   readonly cut: string | null;
 }
 
+/** The entries after the checkpoint are `live`. Those before it are only `kept` for other nodes, and yield no frames or replies. */
+type LogPart = "live" | "kept";
+
 /**
  * Reads and verifies the log from a checkpoint on. Segments must be scanned in ascending order.
  *
@@ -65,6 +68,7 @@ export class LogRecovery {
   readonly #answers: EntryReplies[] = [];
   readonly #frameIndexer = new FrameIndexer();
   readonly #limit: LogEnd | null;
+  readonly #part: LogPart;
   #end: LogEnd;
   #cut: string | null = null;
   /** Reason why the scan of the last segment ended. */
@@ -76,7 +80,9 @@ export class LogRecovery {
     hasher: Hasher,
     hashPage: (pgno: number, bytes: Uint8Array) => bigint,
     limit: LogEnd | null,
+    part: LogPart = "live",
   ) {
+    this.#part = part;
     this.#hasher = hasher;
     this.#hashPage = hashPage;
     this.#entries = new EntryTable(start);
@@ -184,17 +190,26 @@ export class LogRecovery {
   #addEntry(entry: VerifiedEntry, segment: SegmentId, position: number): Verified<null> {
     const { header, end } = entry;
     const { index, term } = header;
-    const entryFrames = this.#frameIndexer.add(entry, segment);
-    if (!entryFrames.ok) return failed(`entry ${index} ${entryFrames.error}`);
-    if (entryFrames.value !== null) this.#frames.push(entryFrames.value);
+    if (this.#part === "live") {
+      const added = this.#addContent(entry, segment);
+      if (!added.ok) return added;
+    } else if (entry.kind === EntryKind.image) return failed(`the image of entry ${index} has become the database`);
     if (entry.kind === EntryKind.membership) this.#memberships.push({ index, term, body: entry.body });
     if (entry.kind === EntryKind.settings) this.#settings.push({ index, term, body: entry.body });
-    if (entry.kind === EntryKind.pages && entry.pages.answers.length > 0)
-      this.#answers.push({ index, bytes: entry.pages.answers });
     const checksum = checksumAfter(entry) ?? this.#entries.last.checksum;
     const point = { index, term, entryChecksum: header.checksum, checksum, segment, position: end };
     const entryBytes = "pages" in entry ? entryHeaderBytes + bodyBytesOf(entry.pages) : end - position;
     this.#entries.push(point, { isWhole: entry.kind !== EntryKind.part, entryBytes });
+    return done(null);
+  }
+
+  #addContent(entry: VerifiedEntry, segment: SegmentId): Verified<null> {
+    const { index } = entry.header;
+    const entryFrames = this.#frameIndexer.add(entry, segment);
+    if (!entryFrames.ok) return failed(`entry ${index} ${entryFrames.error}`);
+    if (entryFrames.value !== null) this.#frames.push(entryFrames.value);
+    if (entry.kind === EntryKind.pages && entry.pages.answers.length > 0)
+      this.#answers.push({ index, bytes: entry.pages.answers });
     return done(null);
   }
 

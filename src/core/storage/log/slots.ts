@@ -10,7 +10,14 @@ const slotBytes = 4096;
 export const slotFileBytes = 4 * slotBytes;
 
 /** Content of a file with slots. */
-export const SlotKind = { hardState: 1, checkpoint: 2, truncation: 3, snapshot: 4, commitMark: 5 } as const;
+export const SlotKind = {
+  hardState: 1,
+  checkpoint: 2,
+  truncation: 3,
+  snapshot: 4,
+  commitMark: 5,
+  logStart: 6,
+} as const;
 export type SlotKind = (typeof SlotKind)[keyof typeof SlotKind];
 
 const magic = 0x4c535151; // "QQSL"
