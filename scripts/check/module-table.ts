@@ -267,6 +267,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: [
       "base",
       "base/protocol",
+      "auth",
       "sql/results",
       "sql/request",
       "storage/log",

@@ -3,6 +3,7 @@
  * slow write in those is their doing. Honest guests keep writing, and must equal the hub after each episode.
  */
 import { present } from "../../../src/core/base/mod.ts";
+import { ReceiptTable } from "../../../src/core/requests/deduplication/receipt-table.ts";
 import { ForwardIds } from "../../../src/core/requests/forwarding/forwarded-write.ts";
 import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
@@ -31,6 +32,7 @@ const schema = [
 ];
 const contents = ["SELECT hex(substr(a, -4)) FROM t", "SELECT a FROM sales", "SELECT count(*) FROM scratch"];
 const nextForwardId = ForwardIds.prototype.next;
+const logRecord = ReceiptTable.prototype.logged;
 
 export class GuestRun {
   readonly #sim: Simulation;
@@ -46,6 +48,7 @@ export class GuestRun {
   #openTransactions = 0;
   #lastSale = 0;
   #lastForwardId = 0n;
+  #lastReceiptId = 0n;
   entries = 0;
 
   constructor(sim: Simulation, inspector: Inspector) {
@@ -62,6 +65,13 @@ export class GuestRun {
     ForwardIds.prototype.next = function () {
       return seen(nextForwardId.call(this));
     };
+    const logged = (id: bigint): void => {
+      this.#lastReceiptId = id;
+    };
+    ReceiptTable.prototype.logged = function (item) {
+      if (sim.running?.name.startsWith("n1/")) logged(item.id);
+      logRecord.call(this, item);
+    };
   }
 
   get operations(): number {
@@ -74,6 +84,7 @@ export class GuestRun {
 
   close(): void {
     ForwardIds.prototype.next = nextForwardId;
+    ReceiptTable.prototype.logged = logRecord;
     this.#fleet.close();
   }
 
@@ -347,6 +358,7 @@ export class GuestRun {
       rng: sim.rng(name),
       connect,
       lastForwardId: () => this.#lastForwardId,
+      lastReceiptId: () => this.#lastReceiptId,
       churn: () => this.#churn(24),
     };
     const probes = fleet.hubs.map((hub) => async () => {

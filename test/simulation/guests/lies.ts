@@ -1,4 +1,6 @@
 /** What the thief of a device might try. */
+import { hashOfSecret } from "../../../src/core/auth/mod.ts";
+import { formatSlot } from "../../../src/core/base/protocol/mod.ts";
 import {
   type BodyForm,
   encodeCallFrame,
@@ -27,6 +29,8 @@ export interface Stage {
   connect(token: keyof typeof liarTokens): Promise<Liar>;
   /** Returns the forward ID of a member's latest write, which every guest finds in the log. */
   lastForwardId(): bigint;
+  /** Returns the ID of the latest receipt of an automatic key, which is in the log too. */
+  lastReceiptId(): bigint;
   /** Writes several times what the log may hold. */
   churn(): Promise<void>;
 }
@@ -161,6 +165,28 @@ async function forgeIds({ fleet, connect, lastForwardId }: Stage): Promise<void>
   await fleet.sim.sleep(3000);
 }
 
+/** Tries to get a receipt with a high number under the ID of another client's automatic key, whose next write would then be refused. */
+async function forgeKeys({ fleet, connect, lastReceiptId }: Stage): Promise<void> {
+  const liar = await connect("limited");
+  const { args, body } = sqlCall("execute", insert);
+  const nowUs = (): number => Math.floor((fleet.leader.process?.ports.clock.nowMs() ?? 0) * 1000);
+  const honestSlot = formatSlot(hashOfSecret(`${fleet.requests}`));
+  const write = () => fleet.fetch(fleet.leader, "/db/execute", { once: [honestSlot, nowUs()], request: [insert] });
+  // A leader that has just started refuses keys without a ticket for a while.
+  await fleet.sim.sleep(6000);
+  await write();
+  await fleet.sim.sleep(500);
+  const id = lastReceiptId();
+  const ownSlot = formatSlot("1".repeat(24));
+  // The try of a lease's grant might move the liar's own ID to any other.
+  const tries = BigInt.asUintN(64, id - (BigInt(`0x${hashOfSecret(ownSlot).slice(0, 16)}`) | 1n)) / 2n;
+  for (const key of [formatSlot(id.toString(16).padStart(16, "0").padEnd(24, "0")), `${ownSlot}\n${tries}`]) {
+    const answer = await liar.call({ name: "once", args: [`0:${key}`, nowUs() + 4_000_000, ...args], body }).answer();
+    fleet.sim.line("liar", `a forged key gets ${answer}`);
+    await write();
+  }
+}
+
 export const lies: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   "false calls": callEverything,
   "false frames": breakProtocol,
@@ -169,4 +195,5 @@ export const lies: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   "unfinished calls": neverFinish,
   "endless copies": copyForEver,
   "forged IDs": forgeIds,
+  "forged keys": forgeKeys,
 };

@@ -28,6 +28,22 @@ export const guestMutants: readonly Mutant[] = [
     ...withGuests,
   },
   {
+    name: "log-reveals-keys",
+    about: "a guest reads another client's automatic key in the log, and uses up its numbers",
+    file: "src/core/requests/deduplication/key-subjects.ts",
+    from: "hashOfSecret(name).slice(0, 16), 0n",
+    to: "random, 0n",
+    ...withGuests,
+  },
+  {
+    name: "lease-try-chooses-receipt",
+    about: "a guest chooses the try of a lease's grant so that its receipt gets the ID of another client's",
+    file: "src/core/requests/deduplication/key-subjects.ts",
+    from: "hashOfSecret(name).slice(0, 16), 0n",
+    to: "hashOfSecret(slot).slice(0, 16), tries",
+    ...withGuests,
+  },
+  {
     name: "guest-misses-own-write",
     about: "a follower tells a guest to wait for an index from before its write",
     file: "src/core/server/guests/guest-calls.ts",

@@ -7,6 +7,7 @@ import {
   codeOfStatus,
   type IdempotencyKey,
   idempotencyKeyOf,
+  isAutomatic,
   keyLengthMax,
   sessionWrite,
 } from "../../sql/results/mod.ts";
@@ -128,8 +129,9 @@ function respondTo(
 ): ApiResponse | Promise<ApiResponse> {
   if (sent === null) return respond();
   const { key, seq, isHeader } = sent;
-  // The keys that our clients make are random, so they need no second authentication to keep users apart.
-  const isAnonymous = config.authorizer === null || (!isHeader && seq !== null);
+  // The keys that our clients make are random, so they need no second authentication to keep users apart. Any other key must
+  // get its user, or it could take the place of an embedded application's key.
+  const isAnonymous = config.authorizer === null || (!isHeader && isAutomatic(idempotencyKeyOf("", key, seq)));
   const keyed = andThen(isAnonymous ? null : config.userOf(caller), (user) =>
     respond(idempotencyKeyOf(user ?? "", key, seq)),
   );

@@ -17,6 +17,7 @@ const wanted = [
   "ticket-renewal",
   "provisional-tickets",
   "vector-indexes",
+  "hashed-keys",
 ] as const satisfies readonly Ability[];
 type Wanted = (typeof wanted)[number];
 
@@ -57,6 +58,7 @@ export class CommonAbility {
     "ticket-renewal": "unknown",
     "provisional-tickets": "unknown",
     "vector-indexes": "unknown",
+    "hashed-keys": "unknown",
   };
   readonly #node: AskingNode;
   readonly #ports: AskingPorts;

@@ -10,7 +10,7 @@ import {
 } from "../../base/protocol/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
-import { ownerOf, recordIdOf, scopeOf, subjectOfKey } from "../../storage/log/mod.ts";
+import { ownerOf, recordIdOf, scopeOf } from "../../storage/log/mod.ts";
 import {
   canceled,
   type EndWork,
@@ -24,13 +24,14 @@ import {
 } from "../local/mod.ts";
 import { decideByClock, decideByTicket, type KeyDecision } from "./automatic-key-rules.ts";
 import { type Evidence, evidenceFor, wasLoaded } from "./database-lineage.ts";
+import { SubjectCache } from "./key-subjects.ts";
 import type { DeduplicationHost } from "./recent-writes.ts";
 import { RunningLoads } from "./running-loads.ts";
 
-/** Whether the members look for automatic keys in the log, renew tickets, and read provisional ones. */
+/** Whether the members look for automatic keys in the log, renew tickets, read provisional ones, and know hashed subjects. */
 export interface MemberSupport {
   readonly states: Readonly<
-    Record<"receipts" | "ticket-renewal" | "provisional-tickets", "all" | "not-all" | "unknown">
+    Record<"receipts" | "ticket-renewal" | "provisional-tickets" | "hashed-keys", "all" | "not-all" | "unknown">
   >;
   /** Resolves when all members have been asked once. Null if they have. */
   readonly asking: Promise<unknown> | null;
@@ -56,6 +57,7 @@ export class AutomaticKeys implements KeyGate {
   /** Until all members have the ability, the keys are stored like explicit ones. */
   readonly #members: MemberSupport;
   readonly #mayLackVolume: () => boolean;
+  readonly #subjects = new SubjectCache();
   /** The keys with a write in progress, whose receipt may be missing yet. */
   readonly #running = new Map<bigint, Promise<void>>();
   /** The database of each of those writes that has a provisional ticket. */
@@ -88,27 +90,31 @@ export class AutomaticKeys implements KeyGate {
     if (automatic.isTicketRequest) return void ended(this.#ticketReply(automatic.canRenew));
     const { seq } = automatic;
     const scope = scopeOf(database);
-    const key = recordIdOf(subjectOfKey(automatic.random, automatic.tries), scope);
+    const subjects = this.#subjects.subjectsOf(automatic);
+    const key = recordIdOf(subjects.hashed, scope);
     const wait = this.#running.get(key) ?? this.#pendingSupport;
     if (wait !== null)
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     const isLogged = this.#logsReceipts;
-    const evidence = evidenceFor(host.recent.receipts, automatic, scope);
+    const evidence = evidenceFor(host.recent.receipts, automatic, subjects, scope);
     if (evidence.known === undefined && this.#endedSeqs.get(key) === seq) return void ended(endedReply);
     const decision = this.#decide(automatic, database, evidence, isLogged);
     if (decision.type !== "accept") return void ended(this.#refusalOf(decision, automatic));
 
     const { term } = host.cluster;
+    const isHashed = this.#hashesKeys;
+    const receiptId = isHashed ? key : recordIdOf(subjects.plain, scope);
     const judged = {
       ...idempotencyKey,
       key: automatic.text,
       receipt: evidence.known,
       owner: ownerOf(scope),
+      isHashed,
     };
     const keyed: NodeWork = {
       ...work,
       requestOptions: { ...work.requestOptions, options: { ...options, idempotencyKey: judged } },
-      write: { forwardId: isLogged ? key : null, isAllowed: () => leadsIn(host, term) },
+      write: { forwardId: isLogged ? receiptId : null, isAllowed: () => leadsIn(host, term) },
     };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#running.set(key, promise);
@@ -133,6 +139,12 @@ export class AutomaticKeys implements KeyGate {
     const state = this.#members.states.receipts;
     // A member that does not answer had the ability if any leader has written a receipt.
     return state === "all" || (state === "unknown" && this.#host.recent.receipts.hasReceipts);
+  }
+
+  /** A single plain receipt would reveal its key, so a member that is merely away must not bring them back. */
+  get #hashesKeys(): boolean {
+    const state = this.#members.states["hashed-keys"];
+    return state === "all" || (state === "unknown" && this.#host.recent.receipts.hasHashedReceipts);
   }
 
   /** Gathers the facts for the rule that applies to the key. */

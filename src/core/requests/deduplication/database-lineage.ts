@@ -20,11 +20,11 @@ import {
   type KeyRecord,
   recordIdOf,
   rulesOut,
-  subjectOfKey,
   subjects,
   type WriteRecord,
 } from "../../storage/log/mod.ts";
 import type { ClockFacts, TicketFacts } from "./automatic-key-rules.ts";
+import type { KeySubjects } from "./key-subjects.ts";
 import type { Item, ReceiptTable } from "./receipt-table.ts";
 
 /** The most renames that a lookup follows. A table full of them would otherwise block the main thread for 14 ms per write. */
@@ -46,13 +46,13 @@ export interface Evidence
 /** Returns what the table knows about a key's write in the database that now has this scope. */
 export function evidenceFor(
   table: ReceiptTable,
-  { random, tries, seq, ticket }: AutomaticKey,
+  { seq, ticket }: AutomaticKey,
+  { hashed, plain }: KeySubjects,
   scope: bigint,
 ): Evidence {
-  const subject = subjectOfKey(random, tries);
-  const { record, forgottenIndex } = lookUp(table, subject, scope);
+  const { record, forgottenIndex } = lookUp(table, hashed, scope, plain);
   const loadIndex = ticket?.isResumed ? lastLoad(table, scope) : 0;
-  const runs = table.itemsOf(recordIdOf(subject, scope)).filter((item) => rulesOut(item.record, seq));
+  const runs = itemsAbout(table, scope, hashed, plain).filter((item) => rulesOut(item.record, seq));
   return {
     known: record !== undefined && isOfWrite(record) && rulesOut(record, seq) ? record : undefined,
     hasNewestReceipt: record !== undefined && forgottenIndex === 0,
@@ -79,9 +79,9 @@ export function wasLoaded(table: ReceiptTable, scope: bigint): boolean {
 
 /**
  * Finds the newest record about a subject in the database that now has this scope, including those from before a rename or copy. If that
- * takes more than `renamesMax` renames, evicts everything older.
+ * takes more than `renamesMax` renames, evicts everything older. The records about `alias` count as those of `subject`.
  */
-export function lookUp(table: ReceiptTable, subject: bigint, scope: bigint): Lookup {
+export function lookUp(table: ReceiptTable, subject: bigint, scope: bigint, alias?: bigint): Lookup {
   let trimmedIndex = 0;
   let source = scope;
   let end = { position: Number.POSITIVE_INFINITY, index: Number.POSITIVE_INFINITY };
@@ -89,9 +89,13 @@ export function lookUp(table: ReceiptTable, subject: bigint, scope: bigint): Loo
   for (let followed = 0; followed <= renamesMax; followed++) {
     const renames = table.itemsOf(recordIdOf(subjects.name, source));
     const rename = renames[countBefore(renames, end.position) - 1];
-    const record = newestBetween(table.itemsOf(recordIdOf(subject, source)), rename?.position ?? 0, end.position);
+    const newest = newestBetween(itemsAbout(table, source, subject, alias), rename?.position ?? 0, end.position);
     // An owner loses its oldest receipts first, so only the steps before this one can have had a newer receipt.
-    if (record !== undefined) return { record, forgottenIndex: trimmedIndex };
+    if (newest !== undefined) {
+      // A receipt without an owner is never trimmed, so it can outlast a newer one under the key's other subject.
+      const lostIndex = newest.owner === 0 && alias !== undefined ? table.lastLoss(source, end.index) : 0;
+      return { record: newest.record, forgottenIndex: Math.max(trimmedIndex, lostIndex) };
+    }
     const original = rename?.record.type === "renamed" ? rename.record.source : source;
     const isInherited = rename !== undefined && original !== source;
     if (isInherited && followed === renamesMax) table.evictThrough(rename);
@@ -103,13 +107,20 @@ export function lookUp(table: ReceiptTable, subject: bigint, scope: bigint): Loo
   return { record: undefined, forgottenIndex: Math.max(trimmedIndex, table.forgottenIndex) };
 }
 
+/** Oldest first. */
+function itemsAbout(table: ReceiptTable, scope: bigint, subject: bigint, alias?: bigint): readonly Item[] {
+  const items = table.itemsOf(recordIdOf(subject, scope));
+  const others = alias === undefined ? [] : table.itemsOf(recordIdOf(alias, scope));
+  return others.length === 0 ? items : [...items, ...others].sort((left, right) => left.position - right.position);
+}
+
 /** Returns how many items of a list, which is oldest first, come before a position. */
 const countBefore = (items: readonly Item[], position: number): number =>
   partitionPoint(0, items.length, (at) => present(items[at], "the place is in the list").position < position);
 
-function newestBetween(items: readonly Item[], startPosition: number, endPosition: number): KeyRecord | undefined {
-  let newest: KeyRecord | undefined;
-  for (const { record } of items.slice(countBefore(items, startPosition), countBefore(items, endPosition)))
-    if (isNewer(record, newest)) newest = record;
+function newestBetween(items: readonly Item[], startPosition: number, endPosition: number): Item | undefined {
+  let newest: Item | undefined;
+  for (const item of items.slice(countBefore(items, startPosition), countBefore(items, endPosition)))
+    if (isNewer(item.record, newest?.record)) newest = item;
   return newest;
 }

@@ -25,6 +25,8 @@ export interface SavedReceipts {
 }
 
 const at = { failed: 1, owner: 2, size: 4, seq: 8, digest: 16, answer: receiptHeadBytes } as const;
+/** Added to the size in a receipt with a hashed subject. Older releases never look such a receipt up, and save its size unchanged. */
+const hashedMark = 2 ** 31;
 
 /** Returns the even number that stands for a database's name. */
 export const scopeOf = (name: string): bigint =>
@@ -42,11 +44,11 @@ export const ownerOf = (scope: bigint): number => 1 + (Number(scope >> 48n) % 0x
 /** What a record is about, unless that is a key: its database's name, a load, or a load before the cluster's first receipt. */
 export const subjects = { name: 0n, load: 2n, earlyLoad: 6n } as const;
 
-/** Returns the subject of an automatic key's receipts. Each try of a lease's grant gets the next odd number. */
+/** Returns the subject for 16 digits of an automatic key, or of its hash. Each try of a lease's grant gets the next odd number. */
 export const subjectOfKey = (randomHex: string, tries: bigint): bigint =>
   BigInt.asUintN(64, (BigInt(`0x${randomHex}`) | 1n) + 2n * tries);
 
-/** Returns the ID of the records about a subject in one database. Neither part can be recovered from it. */
+/** Returns the ID of the records about a subject in one database. Anybody who knows the name can recover the subject. */
 export const recordIdOf = (subject: bigint, scope: bigint): bigint => subject ^ scope;
 
 /** Turns the ID of a database's loads into that of its early loads. */
@@ -56,13 +58,13 @@ export const earlyLoadIdOf = (loadId: bigint): bigint => loadId ^ subjects.load 
 export const ownerOfLineage = (id: bigint): number => ownerOf(id);
 
 /** `seq` must not be null, which holds for automatic keys. */
-export function encodeReceipt({ seq, digest, failed, size, answer }: Receipt, owner = 0): Uint8Array {
+export function encodeReceipt({ seq, isHashed, digest, failed, size, answer }: Receipt, owner = 0): Uint8Array {
   const bytes = new Uint8Array(at.answer + answer.length);
   const view = new DataView(bytes.buffer);
   bytes[0] = receiptMark;
   bytes[at.failed] = Number(failed);
   view.setUint16(at.owner, owner, true);
-  view.setUint32(at.size, size, true);
+  view.setUint32(at.size, isHashed === true ? size + hashedMark : size, true);
   view.setFloat64(at.seq, seq ?? 0, true);
   view.setBigInt64(at.digest, digest, true);
   bytes.set(answer, at.answer);
@@ -96,9 +98,10 @@ export function decodeKeyRecord(id: bigint, index: LogIndex, bytes: Uint8Array):
   }
   const storedSeq = view.getFloat64(at.seq, true);
   const type = Number.isInteger(storedSeq) ? "receipt" : "uncommitted";
-  const size = view.getUint32(at.size, true);
+  const storedSize = view.getUint32(at.size, true);
   const answer = new Uint8Array(bytes.subarray(at.answer));
-  return { id, owner, index, record: { type, seq: Math.ceil(storedSeq), digest, failed, size, answer } };
+  const record = { type, seq: Math.ceil(storedSeq), digest, failed, size: storedSize % hashedMark, answer } as const;
+  return { id, owner, index, record: storedSize < hashedMark ? record : { ...record, isHashed: true } };
 }
 
 /** Wraps an encoded record for `encodeReplies`. */

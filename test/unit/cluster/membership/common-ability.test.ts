@@ -52,6 +52,7 @@ test("the leader enables a feature only while every member reports that it suppo
       receipts: "not-all",
       "ticket-renewal": "not-all",
       "provisional-tickets": "not-all",
+      "hashed-keys": "not-all",
       "vector-indexes": "not-all",
     },
   ]);

@@ -37,7 +37,7 @@ function leader(state: MemberSupport["states"]["receipts"], provisional = state)
     },
     historyAt: () => "0000000a",
   } as unknown as DeduplicationHost;
-  const states = { receipts: state, "ticket-renewal": state, "provisional-tickets": provisional };
+  const states = { receipts: state, "ticket-renewal": state, "provisional-tickets": provisional, "hashed-keys": state };
   const keys = new AutomaticKeys(host, clock, { states, asking: null }, () => false);
   /** Returns where the write's key goes, or that it is refused. */
   function send(seq = nowMs * 1000, ticket = ""): string {

@@ -10,7 +10,12 @@ export function localOperationsOf(
   host: HostDouble,
   ports: Pick<RuntimePorts, "clock" | "timers" | "entropy">,
 ): LocalOperations {
-  const states = { receipts: "all", "ticket-renewal": "all", "provisional-tickets": "all" } as const;
+  const states = {
+    receipts: "all",
+    "ticket-renewal": "all",
+    "provisional-tickets": "all",
+    "hashed-keys": "all",
+  } as const;
   return new LocalOperations({
     host,
     keys: new AutomaticKeys(host, ports.clock, { states, asking: null }, () => false),
