@@ -342,5 +342,12 @@ test("idempotency keys are scoped to the user, also with -http-threads, and expi
     return (await post(node, "/db/execute", ["CREATE TABLE IF NOT EXISTS t(x)"], headers)).isReplayed;
   };
   expect([await isReplayed("ann"), await isReplayed("ann"), await isReplayed("bob")]).toEqual([false, true, false]);
+  // Only automatic keys belong to nobody, even in the form in which our clients send them.
+  const wrapped = { once: ["wrapped", 1], request: ["CREATE TABLE IF NOT EXISTS t(x)"] };
+  for (const user of ["ann", "bob"])
+    expect(await post(node, "/db/execute", wrapped, { authorization: `Bearer ${user}:secret` })).toMatchObject({
+      status: 200,
+      isReplayed: false,
+    });
   await expect.poll(async () => (await isReplayed("bob", crypto.randomUUID())) || isReplayed("ann")).toBe(false);
 });
