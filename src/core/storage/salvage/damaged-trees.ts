@@ -24,6 +24,8 @@ export interface Row {
   readonly isWhole: boolean;
   /** All values of a row that is not whole, if its lost overflow pages can still be followed. */
   readonly unverified?: readonly Value[];
+  /** True if its ID lies outside the range that the pages above it state, so that it or one of them is outdated. */
+  readonly isMisplaced?: boolean;
 }
 
 /** Row IDs, including both ends. */
@@ -87,7 +89,7 @@ export class DamagedTrees {
       for (const cell of node.cells) {
         if (cell.child !== null) visit(cell.child, { from, to: cell.rowId ?? range.to }, depth + 1);
         if (cell.rowId !== null) from = cell.rowId + 1n;
-        if (cell.payloadBytes > 0) onRow(this.#claimRow(cell));
+        if (cell.payloadBytes > 0) onRow(placed(this.#claimRow(cell), range));
       }
       if (node.lastChild === null) leafDepth = depth;
       else visit(node.lastChild, { from, to: range.to }, depth + 1);
@@ -202,6 +204,9 @@ export class DamagedTrees {
     return page.subarray(0, this.usableBytes);
   }
 }
+
+const placed = (row: Row, range: IdRange): Row =>
+  row.rowId === null || includes(range, row.rowId) ? row : { ...row, isMisplaced: true };
 
 type PageReader = (pgno: number) => Uint8Array | null;
 

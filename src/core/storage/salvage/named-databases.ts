@@ -2,9 +2,10 @@
  * Rebuilds the default database, and then each named database whose pages were among the lost rows.
  *
  * A copy reads the pages that it lacks from its base. If its own version of a page may have been lost, the base's version may be
- * outdated, so the page counts as lost.
+ * outdated, so the page counts as lost. Unless checksums confirm a database's first page, the page count in it may be outdated too, so
+ * all pages that are stored for the database are searched for rows.
  */
-import { partitionPoint } from "../../base/mod.ts";
+import { equalBytes, partitionPoint } from "../../base/mod.ts";
 import type { FileHandle } from "../../ports/mod.ts";
 import { pgnoBits } from "../../sql/request/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
@@ -38,6 +39,40 @@ const signatures = {
 } as const;
 
 const rowIdOf = (layer: number, pgno: number): bigint => (BigInt(layer) << BigInt(pgnoBits)) + BigInt(pgno);
+const layerOf = (rowId: bigint): number => Number(rowId >> BigInt(pgnoBits));
+const pgnoOf = (rowId: bigint): number => Number(rowId & BigInt(pgnoMax));
+
+/** Blank pages take almost no room, so a named database can have many more pages than the file that stores it. */
+const pagesPerPageMax = 256;
+const unconfirmed = "uncertain: checksums can't confirm its pages, so any table or row may be missing or outdated";
+
+/** Returns the least page size that holds a packed page. Null for an empty page, which tells nothing. */
+function leastSizeOf(packed: Uint8Array): number | null {
+  const fits = (size: number): boolean => unpackPage(packed, new Uint8Array(size));
+  return fits(256) ? null : ([512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536].find(fits) ?? null);
+}
+
+interface PageVersion {
+  readonly pgno: number;
+  readonly packed: Uint8Array;
+}
+
+/** Nothing tells which version of a page is current, so this appends the unused ones as lost pages, whose rows are then set aside. */
+function withRivals(pages: DamagedPages, versions: readonly PageVersion[]): DamagedPages {
+  const used = new Uint8Array(pages.pageSize);
+  const other = new Uint8Array(pages.pageSize);
+  const rivals = versions.filter(({ pgno, packed }) => {
+    pages.readPage(pgno, used);
+    return unpackPage(packed, other) && !equalBytes(used, other);
+  });
+  const readPage = (pgno: number, into: Uint8Array): void => {
+    const rival = rivals[pgno - pages.pageCount - 1];
+    if (rival === undefined) pages.readPage(pgno, into);
+    else unpackPage(rival.packed, into);
+  };
+  const lost = new Set([...pages.lost, ...rivals.map((_, nth) => pages.pageCount + 1 + nth)]);
+  return { ...pages, pageCount: pages.pageCount + rivals.length, lost, readPage };
+}
 
 class NamedDatabases {
   readonly #source: DamagedPages;
@@ -47,12 +82,15 @@ class NamedDatabases {
   readonly #findings: string[] = [];
   /** The entries whose base is unknown. */
   readonly #baseless = new Set<number>();
+  /** The row IDs of the unverified pages, by layer. */
+  readonly #unverifiedIds: ReadonlyMap<number, readonly bigint[]>;
 
   constructor(source: DamagedPages, target: NewDatabase, copied: CopiedTables) {
     this.#source = source;
     this.#target = target;
     this.#copied = copied;
     this.#rows = new DatabaseRows(target.connection);
+    this.#unverifiedIds = Map.groupBy(copied.unverifiedPages.keys(), layerOf);
   }
 
   rebuild(open: (pageSize: number) => NewDatabase): readonly string[] {
@@ -115,7 +153,10 @@ class NamedDatabases {
     for (const id of [...new Set([...stored.map(Number), ...names.keys()])].sort((left, right) => right - left)) {
       if (rows.number("SELECT 1 FROM sqlite_databases WHERE id = ?1", id) === 1) continue;
       const isBase = rows.number("SELECT 1 FROM sqlite_databases WHERE base = ?1", id) === 1;
-      const name = names.has(id) || isBase ? textOf(names.get(id)) : `lost-and-found-${id}`;
+      const indexed = textOf(names.get(id));
+      // A database gets a new ID when it is copied, so an outdated entry may have its name.
+      const isNamed = names.has(id) && rows.number("SELECT 1 FROM sqlite_databases WHERE name = ?1", indexed) === 0;
+      const name = isNamed || isBase ? indexed : `lost-and-found-${id}`;
       rows.run(
         "INSERT OR IGNORE INTO sqlite_databases VALUES(?1, ?2, ?3, NULL)",
         id,
@@ -123,9 +164,21 @@ class NamedDatabases {
         Number(bases.get(id)) || null,
       );
       if (!bases.has(id)) this.#baseless.add(id);
-      const what = names.has(id) ? "its limits" : "its name and limits; it may be an old version, or already dropped";
+      const what = isNamed ? "its limits" : "its name and limits; it may be an old version, or already dropped";
       if (name !== "") this.#findings.push(`missing: database ${name}: ${what}`);
     }
+    this.#keepUnclaimedBases();
+  }
+
+  /** Names the entries that may be the base of a copy whose link is lost, because their pages would otherwise be deleted. */
+  #keepUnclaimedBases(): void {
+    const newestCopy = [...this.#baseless].reduce((newest, id) => Math.max(newest, id), 0);
+    const named = this.#target.query(`UPDATE OR IGNORE sqlite_databases SET name = 'lost-and-found-' || id
+      WHERE name IS NULL AND id < ${newestCopy} AND id NOT IN (SELECT base FROM sqlite_databases WHERE base > 0) RETURNING name`);
+    for (const [name] of named)
+      this.#findings.push(
+        `uncertain: database ${name}: it may have rows that other databases lack, or be already dropped`,
+      );
   }
 
   /** Returns the first column of one of the catalog's indexes, by the entry's ID. */
@@ -142,22 +195,48 @@ class NamedDatabases {
 
   #pagesOf(id: number, layers: readonly number[]): DamagedPages {
     const rows = this.#rows;
-    const lastOf = (layer: number): number =>
-      rows.number(`SELECT max(id) & ${pgnoMax} FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, layer);
-    const pageCount = rows.pageCountOf(id) ?? Math.max(1, ...layers.map(lastOf));
-    const pageSize =
-      layers.map((layer) => rows.soundFirstPage(layer)?.length).find(Boolean) ?? newDatabaseShape.pageSize;
-    const lost = new Set<number>(rows.pageCountOf(id) === null ? [1] : []);
+    const isProven = this.#source.isProven && this.#copied.schema.isWhole;
+    const stated = rows.pageCountOf(id);
+    const isTrusted = isProven && stated !== null;
+    const pageCount = isTrusted ? stated : Math.max(stated ?? 1, ...layers.map((layer) => this.#lastPageOf(layer)));
+    const pageSize = this.#pageSizeOf(layers);
+    // A base keeps the pages that its copy has truncated, so only the database's own pages show that its header is outdated.
+    const isFirstLost = stated === null || (!isTrusted && this.#lastPageOf(id) > stated);
+    const lost = new Set<number>(isFirstLost ? [1] : []);
     for (let pgno = 2; pgno <= pageCount; pgno++) if (this.#isLost(layers, pgno)) lost.add(pgno);
     const readPage = (pgno: number, into: Uint8Array): void => {
       const versions = lost.has(pgno)
-        ? layers.map((layer) => this.#copied.unverifiedPages.get(rowIdOf(layer, pgno)))
+        ? layers.map((layer) => this.#copied.unverifiedPages.get(rowIdOf(layer, pgno))?.[0])
         : [];
       const packed = versions.find((version) => version !== undefined);
       if (packed === undefined || !unpackPage(packed, into)) rows.readIfSound({ layers }, pgno, into);
     };
-    const isProven = this.#source.isProven && this.#copied.schema.isWhole;
-    return { ...newDatabaseShape, pageSize, pageCount, lost, isProven, readPage };
+    const doubtful = this.#unverifiedOf(layers).filter(({ pgno }) => !isTrusted || lost.has(pgno));
+    return withRivals({ ...newDatabaseShape, pageSize, pageCount, lost, isProven, readPage }, doubtful);
+  }
+
+  #unverifiedOf(layers: readonly number[]): readonly PageVersion[] {
+    return layers
+      .flatMap((layer) => this.#unverifiedIds.get(layer) ?? [])
+      .flatMap((id) => (this.#copied.unverifiedPages.get(id) ?? []).map((packed) => ({ pgno: pgnoOf(id), packed })));
+  }
+
+  /** Returns the highest page number of a layer that is stored or unverified, apart from those that only a corrupt row ID can explain. */
+  #lastPageOf(layer: number): number {
+    const plausibleMax = Math.min(pgnoMax, this.#source.pageCount * pagesPerPageMax);
+    const sql = `SELECT max(id) & ${pgnoMax} FROM sqlite_pages WHERE id BETWEEN ${rowOf("?1", "1")} AND ${rowOf("?1", "?2")}`;
+    const unverified = (this.#unverifiedIds.get(layer) ?? []).map(pgnoOf).filter((pgno) => pgno <= plausibleMax);
+    return unverified.reduce((last, pgno) => Math.max(last, pgno), this.#rows.number(sql, layer, plausibleMax));
+  }
+
+  /** Without any first page, the size is the least that holds the longest of the other pages. */
+  #pageSizeOf(layers: readonly number[]): number {
+    const rows = this.#rows;
+    const stated = layers.map((layer) => rows.soundFirstPage(layer)?.length).find(Boolean);
+    if (stated !== undefined) return stated;
+    const sql = `SELECT data FROM sqlite_pages WHERE ${rowsOf("?1", 2)} ORDER BY length(data) DESC LIMIT 1`;
+    const sizes = layers.map((layer) => rows.first(sql, [layer], (row) => leastSizeOf(row.columnBytes(0))));
+    return Math.max(...sizes.map((size) => size ?? 0)) || newDatabaseShape.pageSize;
   }
 
   #isLost(layers: readonly number[], pgno: number): boolean {
@@ -166,6 +245,7 @@ class NamedDatabases {
       if (this.#rows.number(`SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`, layer, pgno) === 1)
         return false;
       const id = rowIdOf(layer, pgno);
+      if (!this.#source.isProven && this.#copied.unverifiedPages.has(id)) return true;
       const range = missing[partitionPoint(0, missing.length, (at) => (missing[at] ?? allIds).to < id)];
       if (this.#baseless.has(layer) || (range !== undefined && includes(range, id))) return true;
     }
@@ -175,7 +255,11 @@ class NamedDatabases {
   /** Replaces a database by a rebuilt one without a base. Returns lines for the report. */
   #replace(id: number, pages: DamagedPages, rebuilt: NewDatabase): readonly string[] {
     const rows = this.#rows;
-    const findings = [...copyTables(pages, rebuilt).findings, ...rebuilt.finish()];
+    const findings = [
+      ...(pages.isProven ? [] : [unconfirmed]),
+      ...copyTables(pages, rebuilt).findings,
+      ...rebuilt.finish(),
+    ];
     rows.truncate({ id }, 0);
     rows.run("UPDATE sqlite_databases SET base = NULL WHERE id = ?1", id);
     rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);

@@ -166,7 +166,9 @@ function verifiedPages(disk: DamagedDisk, candidate: Candidate): DamagedPages {
   if (isExact) lost.clear();
   const isProven = isExact || checksumOf(expected) === checksum;
   if (!isProven) for (const pgno of disputed) lost.delete(pgno);
-  return { pageSize, pageCount, lost, isProven, reservedBytes: 0, readPage: replay };
+  // The record may be older than the file.
+  const storedCount = isProven ? 0 : Math.floor(disk.sizeBytes(`${disk.dir}/${candidate.base}`) / pageSize);
+  return { pageSize, pageCount: Math.max(pageCount, storedCount), lost, isProven, reservedBytes: 0, readPage: replay };
 }
 
 /** Returns a function that reads a page. Its result is the hash that the log expects, or null for a page of the base file. */

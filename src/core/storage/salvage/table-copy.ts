@@ -6,7 +6,7 @@
  */
 import { isBytes } from "../../base/mod.ts";
 import { foldCase } from "../../sql/words/mod.ts";
-import { uint32At } from "../databases/mod.ts";
+import { pgnoMax, uint32At } from "../databases/mod.ts";
 import { create, type DamagedSchema, readSchema, restoreRootless, type SchemaObject } from "./damaged-schema.ts";
 import {
   allIds,
@@ -36,8 +36,8 @@ export interface CopiedTables {
   /** For each table that was found, by its name in lower case, the ascending ranges in which rows may be missing. */
   readonly missing: ReadonlyMap<string, readonly IdRange[]>;
   readonly schema: DamagedSchema;
-  /** The packed pages of named databases that were found on lost pages, by their row ID in `sqlite_pages`. */
-  readonly unverifiedPages: ReadonlyMap<bigint, Uint8Array>;
+  /** The packed pages of named databases that were found on lost pages or set aside: all versions, by their row ID in `sqlite_pages`. */
+  readonly unverifiedPages: ReadonlyMap<bigint, readonly Uint8Array[]>;
 }
 
 /** Leaves the transaction of `target` open. */
@@ -50,7 +50,7 @@ class TableCopy {
   readonly #schema: DamagedSchema;
   /** The trees to which an orphan that was set aside may belong. */
   readonly #contested = new Set<Tree>();
-  readonly #unverifiedPages = new Map<bigint, Uint8Array>();
+  readonly #unverifiedPages = new Map<bigint, readonly Uint8Array[]>();
 
   constructor(pages: DamagedPages, target: NewDatabase) {
     this.#source = new DamagedTrees(pages);
@@ -79,7 +79,7 @@ class TableCopy {
         rowCount: 0,
       }),
     );
-    for (const tree of trees) tree.gaps = this.#source.walk(tree.root, (row) => this.#put(tree, row));
+    for (const tree of trees) this.#copy(tree);
     this.#placeOrphans(trees.filter(({ gaps }) => gaps.some(({ mayHaveOrphans }) => mayHaveOrphans)));
     const missing = new Map<string, readonly IdRange[]>();
     for (const tree of trees.filter(({ type }) => type === "table")) {
@@ -89,19 +89,31 @@ class TableCopy {
     }
     const { isProven } = this.#source.pages;
     findings.push(...restoreRootless(target, schema, (table) => isProven && missing.get(table)?.length === 0));
-    const isComplete = schema.isWhole && [...missing.values()].every((ranges) => ranges.length === 0);
+    const isComplete = isProven && schema.isWhole && [...missing.values()].every((ranges) => ranges.length === 0);
     const byRoot = new Map(trees.map((tree) => [tree.root, tree]));
     if (!isComplete) this.#source.walkLost((row, root) => this.#keepUnverified(byRoot.get(root), root, row));
     return { findings, missing, schema, unverifiedPages: this.#unverifiedPages };
   }
 
+  /** An outdated page may have old versions of rows that have moved on to other pages, so misplaced rows come last. */
+  #copy(tree: Tree): void {
+    const misplaced: Row[] = [];
+    tree.gaps = this.#source.walk(tree.root, (row) => (row.isMisplaced ? misplaced.push(row) : this.#put(tree, row)));
+    for (const row of misplaced) this.#put(tree, row);
+  }
+
+  /** Keeps a doubtful row for its named database if it has the shape of a row of `sqlite_pages`. */
+  #keepPage({ rowId, values, unverified = values }: Row): void {
+    const [id, data] = unverified;
+    if (rowId === null || rowId <= pgnoMax || unverified.length !== 2 || id !== null || !isBytes(data)) return;
+    this.#unverifiedPages.set(rowId, [...(this.#unverifiedPages.get(rowId) ?? []), data]);
+  }
+
   /** Sets aside a row that lies wholly or partly on lost pages. */
   #keepUnverified(tree: Tree | undefined, root: number, row: Row): void {
     const values = row.unverified ?? row.values;
-    const [, data] = values;
-    if (tree?.name === "sqlite_pages" && row.rowId !== null && isBytes(data))
-      this.#unverifiedPages.set(row.rowId, data);
-    else if (tree === undefined || (tree.type === "table" && !isInternal(tree)))
+    if (tree === undefined || tree.name === "sqlite_pages") this.#keepPage(row);
+    if (tree === undefined || (tree.type === "table" && !isInternal(tree)))
       this.#target.keepFound("checksum mismatch", tree?.name ?? null, root, { ...row, values });
   }
 
@@ -130,7 +142,7 @@ class TableCopy {
     }
     const range = tree.layout === null ? allIds : rangeOf(row);
     if (tree.lost.at(-1) !== range) tree.lost.push(range);
-    if (row.unverified !== undefined) this.#keepUnverified(tree, tree.root, row);
+    if (row.unverified !== undefined || tree.name === "sqlite_pages") this.#keepUnverified(tree, tree.root, row);
     else if (!isInternal(tree))
       this.#target.keepFound(row.isWhole ? "rejected" : "truncated", tree.name, tree.root, row);
   }
@@ -153,7 +165,10 @@ class TableCopy {
     if (owner === undefined || !source.areOrphansCurrent) {
       for (const tree of owners) this.#contested.add(tree);
       const reason = source.areOrphansCurrent ? "table unknown" : "possibly deleted";
-      source.walk(root, (row) => this.#target.keepFound(reason, owner?.name ?? null, root, row));
+      source.walk(root, (row) => {
+        this.#keepPage(row);
+        this.#target.keepFound(reason, owner?.name ?? null, root, row);
+      });
       return;
     }
     const span = { from: allIds.to, to: allIds.from };

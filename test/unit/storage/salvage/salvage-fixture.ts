@@ -93,6 +93,12 @@ export class History {
     return files;
   }
 
+  /** Returns the rows of a query, in a named database or the default one. */
+  rows(sql: string, name?: string): readonly (readonly (string | null)[])[] {
+    const read = (connection: SqlConnection) => mustDo(textRows(connection, sql));
+    return name === undefined ? read(this.connection) : inNamed(this.connection, name, read);
+  }
+
   /** Returns the pages of a table or index that match a condition on `dbstat`. */
   pages(name: string, where: string): number[] {
     return this.connection.firstColumn(`SELECT pageno FROM dbstat WHERE name = '${name}' AND ${where}`).map(Number);
