@@ -62,8 +62,12 @@ export class GuestRun {
       if (/^n\d/.test(sim.running?.name ?? "")) this.#lastForwardId = id;
       return id;
     };
+    // Releases up to 0.7.0 count their IDs up, and a hub may have such members.
+    const lastIds = new WeakMap<ForwardIds, bigint>();
     ForwardIds.prototype.next = function () {
-      return seen(nextForwardId.call(this));
+      const id = (lastIds.get(this) ?? nextForwardId.call(this)) + 1n;
+      lastIds.set(this, id);
+      return seen(id);
     };
     const logged = (id: bigint): void => {
       this.#lastReceiptId = id;

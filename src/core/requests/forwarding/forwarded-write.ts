@@ -1,24 +1,33 @@
 import type { LogIndex, Term } from "../../base/mod.ts";
 import type { CallResult } from "../../peers/transport/mod.ts";
 import type { ForwardAttempt, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
-import { type Entropy, randomInteger } from "../../ports/mod.ts";
+import type { Entropy } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { IdempotentResult } from "../deduplication/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import { type Attempt, notLeader } from "./leader-retry.ts";
 
-/** Generates forward IDs for forwarded writes: 32 random bits per process, and a 32-bit counter. */
+/**
+ * Generates forward IDs for forwarded writes. They are wholly random, because guests see them in the log. If a guest could predict some,
+ * it could search for an ID whose hash is among them, and the write with that ID would be taken for a retry of the guest's.
+ */
 export class ForwardIds {
-  readonly #process: bigint;
-  #last = 0;
+  readonly #entropy: Entropy;
+  /** Filled at once, because each call for entropy is slow. */
+  readonly #ids = new BigUint64Array(256);
+  #leftCount = 0;
 
   constructor(entropy: Entropy) {
-    this.#process = BigInt(randomInteger(entropy, 4)) << 32n;
+    this.#entropy = entropy;
   }
 
+  /** Never 0, which stands for no ID. */
   next(): bigint {
-    this.#last = (this.#last + 1) >>> 0 || 1;
-    return this.#process | BigInt(this.#last);
+    if (this.#leftCount === 0) {
+      this.#entropy.fill(new Uint8Array(this.#ids.buffer));
+      this.#leftCount = this.#ids.length;
+    }
+    return this.#ids[--this.#leftCount] || 1n;
   }
 }
 

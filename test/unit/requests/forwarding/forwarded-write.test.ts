@@ -1,3 +1,4 @@
+import { randomFillSync } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/call-types.ts";
@@ -7,14 +8,16 @@ import { statementMappings } from "../../../../src/core/requests/forwarding/lead
 
 const leader = { id: nodeId("n1"), address: "n1:4002" };
 const mapping = statementMappings.execute;
-const entropy = { fill: (bytes: Uint8Array) => void bytes.fill(0xab) };
+const entropy = { fill: (bytes: Uint8Array) => void randomFillSync(bytes) };
 const unanswered = { type: "unanswered", reason: "read tcp: i/o timeout" } as const;
 const failed = (error: CallError): CallResult<"statements"> => ({ type: "failed", error });
 const newWrite = (): ForwardedWrite => new ForwardedWrite(new ForwardIds(entropy), logIndex(5));
 
-test("the ID of a forwarded write consists of a random number for the process and a counter", () => {
-  const tokens = new ForwardIds(entropy);
-  expect([tokens.next(), tokens.next()]).toEqual([0xabababab_00000001n, 0xabababab_00000002n]);
+test("the ID of a forwarded write has no part in common with earlier ones, and is never 0", () => {
+  const ids = new ForwardIds(entropy);
+  const upperParts = Array.from({ length: 1000 }, () => ids.next() >> 12n);
+  expect(new Set(upperParts).size).toBe(1000);
+  expect(new ForwardIds({ fill: (bytes) => void bytes.fill(0) }).next()).toBe(1n);
 });
 
 describe("a forwarded write", () => {

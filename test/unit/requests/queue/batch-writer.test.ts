@@ -1,3 +1,4 @@
+import { randomFillSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
@@ -23,7 +24,7 @@ async function write(...ends: readonly LeaderResult<Reply>[]) {
   const tokens: bigint[] = [];
   const used: bigint[] = [];
   const bodies: unknown[] = [];
-  const given = new ForwardIds({ fill: (into) => into.fill(1) });
+  const given = new ForwardIds({ fill: (into) => void randomFillSync(into) });
   const forwarder = {
     newWrite: () => new ForwardedWrite(given, logIndex(1)),
     write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderResult<Reply>> => {
