@@ -10,6 +10,8 @@ export interface LinkShape {
   readonly roundTripMs: number;
   /** The bytes that a connection may have on the link in each direction. They delay all other connections, as in a modem's buffer. */
   readonly bufferBytes: number;
+  /** The size of the pieces in which data arrives. The default is 4096. */
+  readonly pieceBytes?: number;
 }
 
 /** Returns a symmetric link. */
@@ -19,8 +21,6 @@ export const linkOf = (bitsPerSecond: number, roundTripMs = 0): LinkShape => ({
   roundTripMs,
   bufferBytes: 256 * 1024,
 });
-
-const pieceBytes = 4096;
 
 /** One direction of the link, which delivers in the order of sending. */
 class Line {
@@ -134,6 +134,7 @@ export class SlowLink {
     from.on("data", (data: Buffer) => {
       if (this.#forgotten.has(to)) return;
       bytesOnLink += data.length;
+      const { pieceBytes = 4096 } = this.shape;
       for (let at = 0; at < data.length; at += pieceBytes) {
         const piece = data.subarray(at, at + pieceBytes);
         send(piece.length, () => {

@@ -80,6 +80,7 @@ export {
   type AcceptGuest,
   type ClientTls,
   type DialHub,
+  guestMessageBytes,
   guestMessageBytesMax,
   guestSubprotocol,
   type HubDialOptions,

@@ -59,7 +59,10 @@ export interface PeerSocket {
 
 /** Events of a connection. `closed` is the last. */
 export interface PeerSocketEvents {
-  /** The bytes belong to the receiver. */
+  /**
+   * The bytes belong to the receiver. A guest's connection passes none, about once a second, while data is arriving that can't be
+   * delivered yet, because its WebSocket message or TLS record is incomplete.
+   */
   received(bytes: Uint8Array<ArrayBuffer>): void;
   /** `unsentBytes` is 0 again. */
   drained(): void;
@@ -120,13 +123,18 @@ export interface Peers {
 export const guestSubprotocol = "quolite-replica";
 /** A longer message ends the connection. */
 export const guestMessageBytesMax = 64 * 1024;
+/**
+ * The size of the messages that are sent. Releases up to 0.7.0 and some proxies notice only whole messages, so one must cross a thin link
+ * before they give up. With smaller ones, a hub would read more slowly, because it charges a guest for each.
+ */
+export const guestMessageBytes = 8 * 1024;
 
 export interface HubDialOptions {
   /** `ws://…`, or `wss://…`, for which `HTTPS_PROXY` and `NO_PROXY` apply. */
   readonly url: string;
   /** The authorities that the hub's certificate is checked against, in PEM; null: the system's. */
   readonly authorities: string | null;
-  /** The time until the WebSocket must be open. */
+  /** The dial fails after this long without a byte from the other end. */
   readonly timeoutMs: number;
 }
 

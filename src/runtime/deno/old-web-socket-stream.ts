@@ -1,9 +1,10 @@
 import { EventEmitter } from "node:events";
-import { delay, guestMessageBytesMax } from "../../core/ports/mod.ts";
+import { delay, guestMessageBytes, guestMessageBytesMax } from "../../core/ports/mod.ts";
 import { type ByteStream, timers } from "../shared/mod.ts";
 
 /** Deno has no event for an empty buffer, so the buffer is polled at growing intervals while it holds data. */
 const pollMsMax = 100;
+const batchBytes = 8 * guestMessageBytes;
 /** Deno can't stop reading, so a paused connection ends once it holds more than this. */
 const heldBytesMax = 1024 * 1024;
 /** The memory of a message, besides its bytes. */
@@ -15,7 +16,7 @@ const normalClosure = 1000;
 export class OldWebSocketStream extends EventEmitter implements ByteStream {
   writableLength = 0;
   readonly #socket: WebSocket;
-  /** Deno gets one message at a time, because `close` doesn't discard what it has buffered. */
+  /** Deno gets only a few messages at a time, because `close` doesn't discard what it has buffered. */
   readonly #unsent: { readonly bytes: Uint8Array<ArrayBuffer>; from: number; written(): void }[] = [];
   readonly #held: Uint8Array[] = [];
   #heldBytes = 0;
@@ -55,9 +56,9 @@ export class OldWebSocketStream extends EventEmitter implements ByteStream {
 
   async #sendAll(): Promise<void> {
     for (let first = this.#unsent[0]; first !== undefined && this.#isOpen; first = this.#unsent[0]) {
-      const message = first.bytes.slice(first.from, first.from + guestMessageBytesMax);
-      const { length } = message;
-      this.#socket.send(message);
+      const batch = first.bytes.subarray(first.from, first.from + batchBytes);
+      const { length } = batch;
+      for (let at = 0; at < length; at += guestMessageBytes) this.#socket.send(batch.slice(at, at + guestMessageBytes));
       for (let waitMs = 0; waitMs === 0 || (this.#isOpen && this.#socket.bufferedAmount > 0); waitMs++)
         await delay(timers, Math.min(waitMs, pollMsMax));
       this.writableLength -= length;

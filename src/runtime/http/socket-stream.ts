@@ -34,5 +34,6 @@ export function streamOver(socket: TcpSocket, isWebSocket: () => boolean = () =>
   // `node:http` removes its listeners when it releases a connection, and an unhandled error would end the process.
   stream.on("error", () => undefined);
   const destroySoon = (): void => void stream.end(() => stream.destroy());
-  return Object.assign(stream, { remoteAddress: socket.remoteAddress, destroySoon });
+  // As with a TLS socket, `_parent` is the layer below, where a guest's bytes are counted.
+  return Object.assign(stream, { _parent: socket, remoteAddress: socket.remoteAddress, destroySoon });
 }

@@ -63,7 +63,7 @@ export class WebSocketUpgrades {
     });
     this.#guestServer.handleUpgrade(request, socket, head, (opened) => {
       this.#guestOpened(socket);
-      this.#sockets.addGuest(new WebSocketStream(opened), guestAddress(remoteAddress, headersOf(request)));
+      this.#sockets.addGuest(new WebSocketStream(opened, socket), guestAddress(remoteAddress, headersOf(request)));
     });
   }
 

@@ -1,8 +1,10 @@
 /// <reference path="./ws.d.ts" />
 import type { Buffer } from "node:buffer";
 import { EventEmitter } from "node:events";
+import type { Duplex } from "node:stream";
 import type { WebSocket } from "web-socket-library";
-import { guestMessageBytesMax } from "../../core/ports/mod.ts";
+import { guestMessageBytes, guestMessageBytesMax } from "../../core/ports/mod.ts";
+import { pollArrivals } from "./arriving-bytes.ts";
 import type { ByteStream } from "./peer-socket.ts";
 
 /** Limits the pieces of a message, and the frames without data between two messages. Both take memory that `maxPayload` doesn't count. */
@@ -23,12 +25,16 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
   /** Excludes frame headers and pongs, so that it reaches 0 with the last write. */
   writableLength = 0;
   readonly #socket: WebSocket;
+  readonly #connection: Duplex;
   #isPonging = false;
   #emptyFrames = 0;
 
-  constructor(socket: WebSocket) {
+  /** `connection` is the TCP or TLS socket that carries the WebSocket. */
+  constructor(socket: WebSocket, connection: Duplex) {
     super();
     this.#socket = socket;
+    this.#connection = connection;
+    this.#reportIncompleteMessages();
     socket.on("message", (bytes: Buffer<ArrayBuffer>, isBinary) => {
       if (!isBinary) this.#fail(new Error("expected a binary message, found text"));
       else if (bytes.length === 0) this.#countEmpty();
@@ -47,13 +53,15 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
   write(bytes: Uint8Array<ArrayBuffer>, written: (error?: Error | null) => void): void {
     const { length } = bytes;
     this.writableLength += length;
-    for (let at = 0; at < length; at += guestMessageBytesMax) {
-      const end = Math.min(length, at + guestMessageBytesMax);
+    this.#connection.cork();
+    for (let at = 0; at < length; at += guestMessageBytes) {
+      const end = Math.min(length, at + guestMessageBytes);
       this.#socket.send(bytes.subarray(at, end), (error) => {
         this.writableLength -= end - at;
         if (end === length) written(error);
       });
     }
+    this.#connection.uncork();
   }
 
   pause(): void {
@@ -66,6 +74,20 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
 
   destroy(): void {
     this.#socket.removeAllListeners("message").terminate();
+  }
+
+  /** Emits an empty chunk for each second in which bytes arrive, but complete nothing. A proxy's pings therefore don't pass for the peer. */
+  #reportIncompleteMessages(): void {
+    let hasCompleted = false;
+    for (const event of ["message", "ping", "pong"])
+      this.#socket.on(event, () => {
+        hasCompleted = true;
+      });
+    const stop = pollArrivals(this.#connection, (hasReceived) => {
+      if (hasReceived && !hasCompleted) this.emit("data", new Uint8Array(0));
+      hasCompleted = false;
+    });
+    this.#socket.on("close", stop);
   }
 
   #countEmpty(): void {

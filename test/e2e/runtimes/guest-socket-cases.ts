@@ -13,6 +13,7 @@ import { guestsInThread, guestsOnMain } from "../../../src/core/server/serving/g
 import type { GuestCalls, GuestEvents, MainSide } from "../../../src/core/server/serving/messages.ts";
 import { linkPair } from "../../support/link-pair.ts";
 import { pem } from "../../support/pem.ts";
+import { linkOf, SlowLink } from "../../support/slow-link.ts";
 import { End, later, until } from "./peer-ends.ts";
 import type { Cases } from "./verdicts.ts";
 
@@ -68,6 +69,7 @@ async function openHub(ports: RuntimePorts, kind: Kind, certificate = "node") {
   return {
     server,
     url,
+    next,
     async pair(): Promise<readonly [guest: End, hub: End]> {
       return [await opened(dial(ports, url)), await next()];
     },
@@ -119,7 +121,24 @@ async function checkBackpressure(sender: End, receiver: End): Promise<void> {
   assert.equal(sender.socket.unsentBytes, 0);
 }
 
+/** Waits for two reports of a message that takes a minute to arrive. */
+async function checkTrickle(link: SlowLink, sender: End, receiver: End): Promise<void> {
+  link.shape = { ...linkOf(1_000), pieceBytes: 50 };
+  sender.socket.send(new Uint8Array(8_000));
+  await until(() => receiver.chunks.length >= 2);
+  assert.equal(receiver.receivedBytes, 0);
+}
+
 const streamCases = (ports: RuntimePorts, kind: Kind): Cases => ({
+  [`both ends of a ${kind} guest socket report a message that is still arriving`]: async () => {
+    const { server, url, next } = await openHub(ports, kind);
+    const link = new SlowLink();
+    const address = await link.addressOf(server.port, "outside");
+    const guest = await opened(dial(ports, url.replace(/127[^/]*/, address)));
+    const hub = await next();
+    await Promise.all([checkTrickle(link, hub, guest), checkTrickle(link, guest, hub)]);
+    link.close();
+  },
   [`a ${kind} guest socket carries bytes in order, in chunks that the receiver may free`]: async () => {
     const [guest, hub] = await (await openHub(ports, kind)).pair();
     hub.take = (bytes) => hub.socket.send(new Uint8Array(bytes.buffer.transfer()));
@@ -187,6 +206,18 @@ const hubCases = (ports: RuntimePorts): Cases => ({
     socket.write(ping.repeat(2_000), "latin1");
     await endsWith(hub, /without data/);
   },
+  "pings don't pass for a message that is still arriving": async () => {
+    const { raw } = await openHub(ports, "plain");
+    const [pinging, pinged] = await raw();
+    const [trickling, trickled] = await raw();
+    trickling.write("\x82\xfe\x10\0\0\0\0\0", "latin1");
+    while (trickled.chunks.length < 2) {
+      pinging.write(ping, "latin1");
+      trickling.write("x");
+      await later(100);
+    }
+    assert.equal(pinged.chunks.length, 0);
+  },
   "guests count toward the connection limit, but are not evicted as idle or slow": async () => {
     const { pair, url } = await openHub(ports, "plain");
     const idle = await pair();
@@ -212,6 +243,12 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     for (const end of dials) await endsWith(end, /^127.* did not respond in time$/);
     await endsWith(dial(ports, `ws://${await serveTcp((socket) => socket.end())}`), /^127.* closed the connection/);
     await endsWith(dial(ports, "no URL"), /URL/);
+  },
+  "a dial outlasts its timeout while the handshake is arriving": async () => {
+    const { server } = await openHub(ports, "TLS");
+    const link = new SlowLink({ ...linkOf(Number.POSITIVE_INFINITY), downBitsPerSecond: 4_000, pieceBytes: 50 });
+    await opened(dial(ports, `wss://${await link.addressOf(server.port, "outside")}`, { timeoutMs: 3_000 }));
+    link.close();
   },
   "a dial reports an HTTP status with a hint, and follows no redirect": async () => {
     const { url } = await openHub(ports, "plain");

@@ -13,7 +13,6 @@ import { type Simulation, Violation } from "../harness/simulation.ts";
 import { SlowLine } from "../harness/slow-line.ts";
 import { textOf } from "../sql/cluster.ts";
 
-const waitMsMax = 300_000;
 export const transactionIdleMs = 3_000;
 export const tokenFile = "hub.token";
 /** With so little memory, a node's guests share the smallest budget. */
@@ -31,10 +30,15 @@ export class Fleet {
   readonly network: SimulatedNetwork;
   readonly hubs: Nodes;
   readonly guests: Nodes;
+  /** The guest behind the slow link. */
+  readonly far: SimulatedNode;
   requests = 0;
   /** The nodes that have begun to fetch a snapshot, once for each time. */
   readonly fetchers: string[] = [];
   readonly #stopping = new Set<string>();
+  waitMsMax = 300_000;
+  /** How often the far guest has lost its connection, or has failed to copy the database. */
+  farLosses = 0;
   readonly #machines = new Map<string, ClusterNode>();
 
   constructor(sim: Simulation, rng: Rng) {
@@ -50,7 +54,9 @@ export class Fleet {
         `-hub-token=${tokenFile}`,
         "-http-addr=localhost:4001",
       ]);
-    this.guests = [guest("near"), guest("far")];
+    const near = guest("near");
+    this.far = guest("far");
+    this.guests = [near, this.far];
     const line = {
       bytesPerMs: rng.pick([32, 250]),
       latencyMs: rng.pick([20, 300]),
@@ -83,7 +89,7 @@ export class Fleet {
     const body = new Uint8Array(content instanceof Uint8Array ? content : Buffer.from(JSON.stringify(content)));
     const headers = { ...(this.hubs.includes(node) && { authorization: `Bearer ${adminToken}` }), ...extras.headers };
     const usual = content === null ? ({ method: "GET" } as const) : ({ method: "POST", body } as const);
-    return node.request({ ...usual, ...extras, target, headers, waitMsMax });
+    return node.request({ ...usual, ...extras, target, headers, waitMsMax: this.waitMsMax });
   }
 
   /** Like `send`, for a request that must succeed. */
@@ -105,6 +111,7 @@ export class Fleet {
   }
 
   async until(property: string, holds: () => Promise<boolean>): Promise<void> {
+    const { waitMsMax } = this;
     const endMs = this.sim.nowMs + waitMsMax;
     while (!(await holds())) {
       check(this.sim.nowMs < endMs, property, `not after ${waitMsMax} ms`);
@@ -153,6 +160,7 @@ export class Fleet {
         if (code !== 0 || !this.#stopping.has(name)) sim.fail(new Violation("no node stops", `${name}: ${words}`));
       },
       logged: (line) => {
+        if (name === "far" && /no connection to the hub|no pages came/.test(line)) this.farLosses++;
         if (/call \S+ of node \S+ failed/.test(line)) sim.fail(new Violation("no call throws", `${name}: ${line}`));
       },
     });

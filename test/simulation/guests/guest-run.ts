@@ -18,6 +18,7 @@ import { textOf } from "../sql/cluster.ts";
 import { Fleet, isSuccess, tokenFile } from "./fleet.ts";
 import { Liar } from "./liar.ts";
 import { liarTokens, lies, type Stage } from "./lies.ts";
+import { playThinLink } from "./thin-link.ts";
 
 const runMsMax = 3_600_000;
 const rounds = 3;
@@ -102,6 +103,7 @@ export class GuestRun {
       withdrawal: () => this.#withdraw(),
       load: () => this.#loadBackup(),
       "older disks": () => this.#restoreDisks(),
+      "thin link": () => playThinLink(this.#fleet, this.#rng),
     });
     const lying = Object.entries(lies).map(([name, lie]) => [name, () => this.#endure(name, lie)] as const);
     const rng = this.#rng;

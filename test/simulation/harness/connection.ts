@@ -10,6 +10,8 @@ export class Connection {
   readonly #network: SimulatedNetwork;
   /** Whether a NAT has forgotten it. */
   isUnmapped = false;
+  /** A guest's connection, which reports the parts of a piece as empty chunks. */
+  isWebSocket = false;
   #usedAtMs: number | null = null;
   #isOpened = false;
 
@@ -382,6 +384,16 @@ export class ConnectionEnd implements PeerSocket {
       this.watch();
       sim.at(arrivalMs, arrive);
     } else other.atPlace(arrivalMs, arrive);
+    if (this.#connection.isWebSocket) other.#trickle(piece, link, arrivalMs);
+  }
+
+  /** Reports each second that a piece spends on a slow line. */
+  #trickle({ bytes }: Piece, link: Link, arrivalMs: number): void {
+    if (bytes === null || link.line === null) return;
+    for (let leftMs = 1000; leftMs < bytes.length / link.line.shape.bytesPerMs; leftMs += 1000)
+      this.atPlace(arrivalMs - leftMs, () => {
+        if (link.blocks === 0 && !this.#isOver && !this.#isPaused) this.#events?.received(new Uint8Array(0));
+      });
   }
 
   #hold(piece: Piece): void {

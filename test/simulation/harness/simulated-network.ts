@@ -222,10 +222,11 @@ export class SimulatedNetwork {
     return ({ url, timeoutMs }, events) => {
       const { hostname: host, port, protocol } = new URL(url);
       const options = { host, port: Number(port || (protocol === "wss:" ? 443 : 80)), timeoutMs, tls: null };
-      return this.#dial(place, options, events, (name) => {
+      const hubAt = (name: string): Listener | undefined => {
         const hubs = [...this.#hubs.keys()].filter((hub) => this.#hubs.get(hub) === name);
         return hubs[this.rng.below(hubs.length)];
-      });
+      };
+      return this.#dial(place, options, events, hubAt, true);
     };
   }
 
@@ -251,12 +252,14 @@ export class SimulatedNetwork {
     options: PeerDialOptions,
     events: PeerSocketEvents & { opened(): void },
     listenerAt: (name: string) => Listener | undefined,
+    isWebSocket = false,
   ): ConnectionEnd {
     const { sim } = this;
     const { host, port, timeoutMs } = options;
     const number = this.#numberOf(host, place);
     const target = this.#hosts[number] ?? host;
     const connection = new Connection(this, place, `${addressOf(number)}:${port}`, events);
+    connection.isWebSocket = isWebSocket;
     const socket = connection.dialler;
     const fail = (reason: string, isRefused = false): void => {
       if (!connection.isOpened) socket.fail(reason, isRefused);

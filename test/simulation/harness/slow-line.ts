@@ -9,7 +9,8 @@ export interface LineShape {
 }
 
 export class SlowLine {
-  readonly shape: LineShape;
+  /** A change affects only later data. */
+  shape: LineShape;
   sentBytes = 0;
   #freeAtMs = 0;
 

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { basename, join, relative } from "node:path";
 import { build } from "esbuild";
 import type { Mutant } from "./mutant.ts";
 
@@ -23,11 +23,11 @@ const programs = {
   "nodes alone": "test/simulation/mutants/nodes-alone.ts",
 };
 
-/** Bundles the simulator with one bug or none. Returns the program's path below `dist/`. */
-export async function buildSimulator(mutant: Mutant | null): Promise<string> {
-  const outfile = join(root, "dist/sim", `${mutant?.name ?? "simulator"}.mjs`);
+/** Bundles the simulator with one bug or none, or another program that uses it. Returns the program's path below `dist/`. */
+export async function buildSimulator(mutant: Mutant | null, other?: string): Promise<string> {
+  const outfile = join(root, "dist/sim", `${mutant?.name ?? basename(other ?? "simulator", ".ts")}.mjs`);
   const where = mutant?.where;
-  const program = typeof where === "string" ? programs[where] : "test/simulation/sim-program.ts";
+  const program = typeof where === "string" ? programs[where] : (other ?? "test/simulation/sim-program.ts");
   let isApplied = mutant === null;
   await build({
     entryPoints: [join(root, program)],

@@ -11,9 +11,10 @@ import {
 import { type CallHandler, CallServer } from "./call-server.ts";
 import type { IncomingCall, OutgoingReply } from "./call-types.ts";
 import { acceptGuestHandshake } from "./guest-handshake.ts";
-import { Congestion } from "./liveness.ts";
+import { Congestion, congestedSilenceMs } from "./liveness.ts";
 import { noTraffic } from "./network-counters.ts";
 import { type ConnectionEvents, type ConnectionPorts, type Ending, PeerConnection } from "./peer-connection.ts";
+import { ReadAhead } from "./read-ahead.ts";
 
 /** A chunk of a body with its header. */
 const frameBytesMax = 2 * chunkBytesMax;
@@ -28,6 +29,8 @@ const owedMsMax = 2_000;
 const pieceBytes = 16 * 1024;
 /** A refused guest closes the connection itself, once it has read the reason. */
 const refusalMsMax = 5_000;
+/** Enough to return credit to the leader about twice a minute, if the reply comes from there. */
+const readAheadBytesPerMs = 10;
 
 export type GuestPorts = Pick<ConnectionPorts, "clock" | "timers" | "hasher" | "compression">;
 
@@ -53,6 +56,7 @@ export class GuestConnection implements PeerSocketEvents {
   readonly #events: GuestEvents;
   readonly #counters = noTraffic();
   readonly #connection: PeerConnection;
+  readonly #streams = new Set<ReadAhead>();
   #server: CallServer | null = null;
   /** The memory of the calls whose handlers still run, which they do even after a cancellation. */
   #runningBytes = 0;
@@ -103,15 +107,21 @@ export class GuestConnection implements PeerSocketEvents {
     return this.#connection.isOver;
   }
 
-  get receivedBytes(): number {
-    return this.#counters.bytesReceived;
+  get receivedAtMs(): number {
+    return this.#connection.receivedAtMs;
+  }
+
+  /** Whether data has lately been seen to move slowly, in either direction. */
+  get isCongested(): boolean {
+    return this.#ports.clock.monotonicMs() - this.#connection.congestedAtMs < congestedSilenceMs;
   }
 
   /** The memory that this guest's requests and unsent replies take. */
   get heldBytes(): number {
     if (this.isOver) return this.#runningBytes;
     const { heldBytes = 0, callCount = 0 } = this.#server ?? {};
-    const callsBytes = Math.max(this.#runningBytes, heldBytes + callCount * this.#callBytes);
+    let callsBytes = Math.max(this.#runningBytes, heldBytes + callCount * this.#callBytes);
+    for (const stream of this.#streams) callsBytes += stream.heldBytes;
     return callsBytes + this.#unparsedBytes + this.#connection.arrivingBytes + this.#connection.unsentBytes;
   }
 
@@ -122,6 +132,12 @@ export class GuestConnection implements PeerSocketEvents {
     this.#server = new CallServer(this.#connection, from, counting, bodyBytesMax);
     this.#connection.allowFrames(frameBytesMax);
     this.#connection.write(encodeAdmission({ type: "welcome", name }));
+  }
+
+  /** Keeps the sources of streamed replies from timing out. Call it once per interval while the link is congested. */
+  readAhead(intervalMs: number): void {
+    for (const stream of this.#streams) stream.advance(intervalMs * readAheadBytesPerMs);
+    this.#events.buffered();
   }
 
   refuse(refusal: GuestRefusal): void {
@@ -186,7 +202,11 @@ export class GuestConnection implements PeerSocketEvents {
     this.#charge(costMs.frame);
     this.#runningBytes += bytes;
     try {
-      return await handler.called(call.name, call);
+      const reply = await handler.called(call.name, call);
+      if (reply.type !== "answered" || !(reply.body instanceof ReadableStream)) return reply;
+      const ahead: ReadAhead = new ReadAhead(reply.body, () => this.#streams.delete(ahead));
+      this.#streams.add(ahead);
+      return { ...reply, body: ahead.stream };
     } finally {
       this.#runningBytes -= bytes;
       this.#events.buffered();

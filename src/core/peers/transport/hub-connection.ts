@@ -26,7 +26,6 @@ export class HubConnection {
   readonly #ports: GuestPorts;
   readonly #options: HubConnectionOptions;
   readonly #client: CallClient;
-  readonly #counters = noTraffic();
   #connection: PeerConnection | null = null;
   #ending: Ending | null = null;
   #cancelCheck: () => void = () => {};
@@ -48,9 +47,15 @@ export class HubConnection {
     return this.#ending;
   }
 
-  /** The hub judges each call by the token of the connection, so the credentials of a device's own users stay on the device. */
+  /**
+   * The hub judges each call by the token of the connection, so the credentials of a device's own users stay on the device.
+   *
+   * On a thin link, there is no telling whose reply is arriving, so a call waits for as long as data is moving slowly. A caller who
+   * wouldn't even wait for a dead link to be noticed wants an answer in time, and gets the usual timeout.
+   */
   call<N extends CallName>(name: N, args: CallArguments[N], options: CallOptions): Promise<CallResult<N>> {
-    return this.#client.call(name, args, { ...options, authorization: null });
+    const isPatient = options.timeoutMs >= silenceMsMax;
+    return this.#client.call(name, args, { ...options, ...(isPatient && { isTransfer: true }), authorization: null });
   }
 
   close(reason: string): void {
@@ -73,22 +78,22 @@ export class HubConnection {
         ended();
       },
     };
-    const ports = { ...this.#ports, counters: this.#counters, congestion: new Congestion(this.#ports.clock), arriving };
+    const ports = { ...this.#ports, counters: noTraffic(), congestion: new Congestion(this.#ports.clock), arriving };
     const connection = new PeerConnection(ports, dialGuestHandshake(hello), Number.POSITIVE_INFINITY, events);
     this.#connection = connection;
     connection.attach(dial(connection));
-    this.#watch(0);
+    this.#watch(connection, 0);
     return connection;
   }
 
-  #watch(silentMs: number): void {
+  #watch(connection: PeerConnection, silentMs: number): void {
     if (silentMs >= silenceMsMax) {
       this.close(`no sign of life for ${silenceMsMax / 1000} s`);
       return;
     }
-    const { bytesReceived } = this.#counters;
+    const { receivedAtMs } = connection;
     this.#cancelCheck = this.#ports.timers.after(checkIntervalMs, () =>
-      this.#watch(bytesReceived === this.#counters.bytesReceived ? silentMs + checkIntervalMs : 0),
+      this.#watch(connection, receivedAtMs === connection.receivedAtMs ? silentMs + checkIntervalMs : 0),
     );
   }
 }

@@ -9,6 +9,9 @@
  * A frame that has been arriving for 250 ms makes the link congested, which also prolongs the deadlines of transfers. The connections of
  * tunnels and guests send no reports for the congestion of others.
  *
+ * A guest's link may be so thin that seconds pass before any part of a frame can be delivered, or that a queue of small frames holds up
+ * the call that serves as its keepalive. Both count as congestion too.
+ *
  * Raft learns of a partial frame as `peer-sending`. A follower treats that like its leader's heartbeat, and responds. The event never
  * reaches the code that judges `freshness`, and the response confirms no read. A former leader still sends calls, so partial frames stop
  * counting once it asks for votes, or another voter does so from a later term.
@@ -29,6 +32,9 @@ const slowFrameMs = 250;
 const congestionMs = 3000;
 /** Without congestion, a report is due after a check interval and this much data, so that heartbeats alone cause none. */
 const reportBytesMin = 4096;
+
+/** The interval between reports while nothing can be delivered. Each takes about 100 bytes of a link that has few to spare. */
+const trickleReportMs = 3000;
 
 /** A frame must have arrived in this many further pieces before its rate says anything about the link. */
 const ratePiecesMin = 3;
@@ -147,6 +153,12 @@ export class Liveness {
     if (!isChecked || sincePongMs < checkIntervalMs) return false;
     // The peer can't see that this node's link is full of data for others, and would give up before its ping is answered.
     return this.#bytesSincePong >= reportBytesMin || this.#nodeCongestion.isPresent;
+  }
+
+  /** Records that data is arriving too slowly for any frame to show it. Returns the report for the peer, if one is due. */
+  trickled(nowMs: number): ProgressReport | null {
+    this.#congested();
+    return nowMs - this.#pongedAtMs < trickleReportMs ? null : { ...this.pong(nowMs), isCongested: true };
   }
 
   /** Records that a pong is being sent, and returns its content. */

@@ -6,6 +6,7 @@ import {
   encodeReasonCode,
   FrameReader,
   FrameWriter,
+  followMsMax,
   frameBytesMax,
   type HeadValue,
   helloBytesMax,
@@ -28,6 +29,8 @@ const arrivingIntervalMs = 50;
 const idleMaxMs = 300_000;
 /** Entries wait for the result of a probe for at most this long, which is twice what the slowest link needs for it. */
 const probeMsMax = 5_000;
+/** A guest and its hub send something more often than this, unless `follow` or its answer is waiting in a queue. */
+const overdueMs = 1.5 * followMsMax;
 // Headers of the keepalive frames.
 const ping = 0;
 const pong = 1;
@@ -106,6 +109,7 @@ export class PeerConnection implements PeerSocketEvents {
   #hasWritten = false;
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #receivedAtMs: number;
+  #sentAtMs: number;
 
   constructor(ports: ConnectionPorts, greeting: Handshake, silenceMaxMs: number, events: ConnectionEvents) {
     this.#ports = ports;
@@ -121,6 +125,7 @@ export class PeerConnection implements PeerSocketEvents {
     this.#reader = new FrameReader(ports.hasher, helloBytesMax);
     this.#writer = new FrameWriter(ports.hasher);
     this.#receivedAtMs = ports.clock.monotonicMs();
+    this.#sentAtMs = this.#receivedAtMs;
   }
 
   /** The other node. Null before its hello. */
@@ -145,6 +150,11 @@ export class PeerConnection implements PeerSocketEvents {
   /** Number of flushes so far. The next flush sends what is written now. */
   get flushes(): number {
     return this.#flushes;
+  }
+
+  /** When the last byte arrived, even if it could not be delivered yet. */
+  get receivedAtMs(): number {
+    return this.#receivedAtMs;
   }
 
   /** When data was last seen to be moving slowly on this connection, in either direction. */
@@ -260,6 +270,9 @@ export class PeerConnection implements PeerSocketEvents {
   received(bytes: Uint8Array<ArrayBuffer>): void {
     if (this.#state === "ended" || this.#state === "refused") return;
     this.#receivedAtMs = this.#ports.clock.monotonicMs();
+    const isOverdue = this.#peer?.lane === "guest" && this.#receivedAtMs - this.#sentAtMs >= overdueMs;
+    if (bytes.length === 0 || isOverdue) this.#reportTrickle();
+    if (bytes.length === 0) return;
     this.#liveness.received(bytes.length, this.#receivedAtMs);
     this.#ports.counters.bytesReceived += bytes.length;
     let chunk: Uint8Array = bytes;
@@ -319,6 +332,13 @@ export class PeerConnection implements PeerSocketEvents {
     this.#liveness.frameIncomplete(nowMs);
     if (nowMs - this.#reportedAtMs < arrivingIntervalMs) return;
     this.#reportedAtMs = nowMs;
+    this.#ports.arriving(this.#peer.from.id);
+  }
+
+  #reportTrickle(): void {
+    if (this.#peer === null) return;
+    const report = this.#liveness.trickled(this.#receivedAtMs);
+    if (report !== null) this.#writeSoon(pong, encodeProgressReport(report));
     this.#ports.arriving(this.#peer.from.id);
   }
 
@@ -435,6 +455,7 @@ export class PeerConnection implements PeerSocketEvents {
 
   #flush(): void {
     this.#flushes++;
+    if (this.#peer?.lane === "guest") this.#sentAtMs = this.#ports.clock.monotonicMs();
     for (const part of this.#writer.take()) this.#pacer.send(part);
     this.#events.flushed?.();
   }

@@ -58,6 +58,10 @@ export class GuestCopies {
     return shared?.offer.index === index ? shared.lent : null;
   }
 
+  keep(guest: Guest): void {
+    this.#copies.get(guest)?.lent.keep();
+  }
+
   end(guest: Guest): void {
     const shared = this.#copies.get(guest);
     if (shared === undefined) return;

@@ -83,6 +83,11 @@ export class GuestFeed {
     this.#entries.expire();
   }
 
+  /** Call while a guest's link is congested, because its next request for pages may be minutes away. */
+  keepCopy(guest: Guest): void {
+    this.#copies.keep(guest);
+  }
+
   left(guest: Guest): void {
     this.#copies.end(guest);
     if (this.#context.guests() === 0) this.#entries.clear();
