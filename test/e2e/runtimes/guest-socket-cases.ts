@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import process from "node:process";
+import { createServer as createTlsServer } from "node:tls";
 import {
   type AcceptGuest,
   guestSubprotocol,
@@ -121,9 +122,9 @@ async function checkBackpressure(sender: End, receiver: End): Promise<void> {
   assert.equal(sender.socket.unsentBytes, 0);
 }
 
-/** Waits for two reports of a message that takes a minute to arrive. */
-async function checkTrickle(link: SlowLink, sender: End, receiver: End): Promise<void> {
-  link.shape = { ...linkOf(1_000), pieceBytes: 50 };
+/** Waits for two reports of a message that takes many seconds to arrive. */
+async function checkTrickle(link: SlowLink, sender: End, receiver: End, bitsPerSecond = 1_000): Promise<void> {
+  link.shape = { ...linkOf(bitsPerSecond), pieceBytes: 50 };
   sender.socket.send(new Uint8Array(8_000));
   await until(() => receiver.chunks.length >= 2);
   assert.equal(receiver.receivedBytes, 0);
@@ -248,6 +249,17 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     const { server } = await openHub(ports, "TLS");
     const link = new SlowLink({ ...linkOf(Number.POSITIVE_INFINITY), downBitsPerSecond: 4_000, pieceBytes: 50 });
     await opened(dial(ports, `wss://${await link.addressOf(server.port, "outside")}`, { timeoutMs: 3_000 }));
+    link.close();
+  },
+  "a guest's long message passes a proxy that ends TLS in pieces": async () => {
+    const { server, next } = await openHub(ports, "plain");
+    const proxy = createTlsServer({ cert: pem("node"), key: pem("node-key") }, (near) =>
+      near.on("error", ignore).pipe(connect(server.port, "127.0.0.1").on("error", ignore)).pipe(near),
+    );
+    await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+    const link = new SlowLink();
+    const address = await link.addressOf((proxy.address() as AddressInfo).port, "outside");
+    await checkTrickle(link, await opened(dial(ports, `wss://${address}`)), await next(), 8_000);
     link.close();
   },
   "a dial reports an HTTP status with a hint, and follows no redirect": async () => {
