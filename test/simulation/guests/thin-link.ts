@@ -45,7 +45,7 @@ export async function onThinLink(fleet: Fleet, bytesPerMs: number, work: () => P
 
 export async function playThinLink(fleet: Fleet, rng: Rng): Promise<void> {
   const bytesPerMs = rng.pick([0.125, 0.5, 2.5]);
-  const transfer: Transfer = rng.pick(Object.values(transfers));
+  const transfer: Transfer = rng.pick([transfers.entry, transfers.write, transfers.answer]);
   await onThinLink(fleet, bytesPerMs, () => transfer(fleet, fleet.far, bytesPerMs * transferMs));
   await fleet.fetch(fleet.leader, "/db/execute", ["DELETE FROM trinket"]);
 }

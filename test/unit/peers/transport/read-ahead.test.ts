@@ -24,8 +24,9 @@ test("it reads no further ahead than allowed, counts what it holds, and keeps th
   await vi.waitFor(() => expect(ahead.heldBytes).toBe(200));
   ahead.advance(50);
   expect(seen.pulls).toBe(2);
-  const chunks = await Array.fromAsync(ahead.stream);
-  expect(chunks.map(([first]) => first)).toEqual([1, 2, 3]);
+  const numbers: unknown[] = [];
+  for await (const [first] of ahead.stream) numbers.push(first);
+  expect(numbers).toEqual([1, 2, 3]);
   expect([ahead.heldBytes, seen.isOver]).toEqual([0, true]);
 });
 
