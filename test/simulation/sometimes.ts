@@ -94,6 +94,7 @@ export const sometimes: readonly string[] = [
   "snapshot fetched",
   "snapshot fetched on from where it stopped",
   "snapshot installed",
+  "snapshot installed as a patch",
   // Followers of the committed log.
   "follower begins with a snapshot",
   "slow follower told",

@@ -24,6 +24,13 @@ export const erasuresFile = "erased";
 export const lostDatabasesFile = "lost-databases";
 /** A saved copy while dropped databases are erased from it. */
 export const erasureDraftFile = "erasure.tmp";
+/** Another node's database while it is being fetched: as a whole, or only the pages that differ. */
+export const fetchFile = "fetch.tmp";
+export const patchDraftFile = "patch.tmp";
+/** A patch takes the number of the image whose place it takes. */
+export const patchNameOf = (image: string): string => image.replace(/\.sqlite$/, ".patch");
+export const imageNameOf = (patch: string): string => patch.replace(/\.patch$/, ".sqlite");
+export const isPatchName = (name: string): boolean => name.endsWith(".patch");
 export const logDir = (dir: string): string => `${dir}/log`;
 
 /** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
@@ -51,7 +58,7 @@ export type FileKind =
   | "spare"
   /** The database at the checkpoint, and the records that tie it to the log. */
   | "checkpoint"
-  /** A whole database that was loaded or downloaded, and has not become `db.sqlite` yet. */
+  /** A database that was loaded or downloaded, whole or as a patch, and has not become `db.sqlite` yet. */
   | "image"
   /** Raft's term and vote. */
   | "vote"
@@ -91,7 +98,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [truncationFile, "checkpoint"],
     [receiptsFile, "checkpoint"],
     [commitMarkFile, "checkpoint"],
-    [/^image-\d+\.(?:sqlite|sums)$/, "image"],
+    [/^image-\d+\.(?:sqlite|sums|patch)$/, "image"],
     [hardStateFile, "vote"],
     [replacementFile, "replacement"],
     [savedNames.replacement, "saved"],
@@ -102,7 +109,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [erasureDraftFile, "local"],
     ["maintenance", "local"],
     [/^reserve(?:-spent|\.tmp)?$/, "local"],
-    [/^(?:fetch|pending|pending-quick|temporary-[\da-f]+)\.tmp$/, "local"],
+    [/^(?:fetch|patch|pending|pending-quick|temporary-[\da-f]+)\.tmp$/, "local"],
     [/^(?:upload|vacuum|transaction)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
   ],
   raft: [

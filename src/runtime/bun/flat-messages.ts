@@ -62,6 +62,7 @@ const entryFrames = record<EntryFrames>({
   segments: numbers(Uint32Array),
   positions: numbers(Float64Array),
   image: primitive(),
+  beneath: rare(),
 });
 
 const counts = record<RunCounts>({

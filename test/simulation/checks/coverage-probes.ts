@@ -32,7 +32,7 @@ export class CoverageProbes {
   }
 
   written(name: string, path: string): void {
-    if (path.endsWith("/fetch.tmp")) this.#fetching.add(name);
+    if (/\/(?:fetch|patch)\.tmp$/.test(path)) this.#fetching.add(name);
   }
 
   engineOutput(name: string, message: FromEngine): void {
@@ -40,6 +40,8 @@ export class CoverageProbes {
       this.#startedAt.set(name, message.checkpointIndex);
       if (message.log.start.index < message.checkpointIndex) this.#hit("entries kept across a restart");
     }
+    if (message.type === "snapshot-installed" && message.entryFrames.beneath !== undefined)
+      this.#hit("snapshot installed as a patch");
     if (message.type !== "entries") return;
     const { entries } = message;
     this.#hit(

@@ -102,6 +102,21 @@ async function damage(site: Site, voters: readonly string[], flags: readonly str
   await sell(site, site.host("n1"), "new");
 }
 
+/** The node is away while the cluster takes a few writes and clears its log, so that a snapshot differs in some pages only. */
+async function fallBehind(site: Site, flags: readonly string[]): Promise<void> {
+  const hub = site.host("n1");
+  const subject = site.host(subjectName);
+  await found(site, ["n1"], flags);
+  await hub.fetch("POST", "/db/execute", ["CREATE TABLE stock AS SELECT randomblob(100000)"]);
+  await site.sim.sleep(settleMs);
+  await subject.fetch("POST", "/snapshot");
+  subject.node.kill();
+  await sell(site, hub, "new");
+  await hub.fetch("POST", "/databases/dropped");
+  await hub.fetch("DELETE", "/databases/dropped");
+  await hub.send("POST", "/erase", {}, settleMs);
+}
+
 const usual = { others: ["n1"], mayServe: [], savedAs: null, keepsVote: false, needsRepair: false } as const;
 
 const survivor = (position: string, moreEntries: number, passes: RegExp): Procedure => ({
@@ -134,12 +149,23 @@ const damaged = (role: string, flags: readonly string[]): Procedure => ({
   prepare: (site) => damage(site, ["n1"], flags),
 });
 
+const behind = (role: string, flags: readonly string[]): Procedure => ({
+  ...usual,
+  name: `behind-${role}`,
+  flags,
+  mayServe: ["shared"],
+  passes: /^data\/image-\d+\.patch$/,
+  prepare: (site) => fallBehind(site, flags),
+});
+
 export const procedures: readonly Procedure[] = [
   // The leader's snapshot can replace a shorter log, but a longer one has to be discarded first.
   survivor("behind", 0, /^data\/snapshot$/),
   survivor("ahead", 20, /^data\/raft\/superseded$/),
   contradicted("replica", replicaFlags),
   contradicted("guest", guestFlags),
+  behind("replica", replicaFlags),
+  behind("guest", guestFlags),
   damaged("replica", replicaFlags),
   damaged("guest", guestFlags),
   {

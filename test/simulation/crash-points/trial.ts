@@ -26,7 +26,8 @@ export interface TrialResult {
 
 const hardStatePath = "data/hard-state";
 /** Files that exist only during a procedure. */
-const unfinished = /^data\/(?:raft\/(?:superseded|damaged|set-aside|peers\.json)$|replacement$|damaged\/)/;
+const unfinished =
+  /^data\/(?:raft\/(?:superseded|damaged|set-aside|peers\.json)$|replacement$|patch\.tmp$|image-\d+\.patch$|damaged\/)/;
 /** Lets the node finish its work in the background, where a crash can strike too. */
 const settleMs = 1_500;
 const readPauseMs = 5;

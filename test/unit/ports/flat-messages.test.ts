@@ -60,6 +60,7 @@ const frames = shape<EngineMessage<"executed">["frames"][number]>({
   pageCount: scalar,
   leaderTimeMs: scalar,
   image: scalar,
+  beneath: nothing,
   checksum: fc.bigInt(0n, 2n ** 64n - 1n),
   pgnos: integers,
   segments: integers,

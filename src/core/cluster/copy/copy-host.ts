@@ -14,6 +14,7 @@ export interface CopyHost {
   readonly snapshots: SnapshotServer;
   /** Available once the log is recovered. */
   readonly store: { readonly history: FrameHistory };
+  readonly disk: { readonly problem: string | null };
   readonly isOpen: boolean;
   readonly clusterId: string | null;
   readonly databaseBytes: number;

@@ -90,7 +90,7 @@ export class CopyKeeper {
   get status(): CopyStatus {
     const { age } = this;
     const damage = this.#state.type === "damaged" ? damagedCopyProblem : null;
-    const problem = [damage, this.problem].filter((one) => one !== null).join("; ") || null;
+    const problem = [damage, this.problem, this.#host.disk.problem].filter((one) => one !== null).join("; ") || null;
     return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
   }
 

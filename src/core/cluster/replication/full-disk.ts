@@ -25,6 +25,11 @@ export class FullDisk {
     this.#retry = retry;
   }
 
+  /** Why the node falls behind for lack of room, or null. */
+  get problem(): string | null {
+    return this.downloadError ?? (this.isWaiting ? this.reason : null);
+  }
+
   /** Calls `full` whenever the disk is found to be full. */
   watch(full: () => void): void {
     this.#listener = full;

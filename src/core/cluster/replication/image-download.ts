@@ -7,6 +7,8 @@ import { RequestWindow } from "./request-window.ts";
 /** Download of a whole database from another node. */
 interface ImageJob {
   readonly shape: ImageShape;
+  /** Present if a patch will do: the lowest index to which the node may checkpoint while it has that patch. */
+  readonly patchUntil?: number;
   /** Fetches a chunk of pages. Null if there was no reply. */
   request(pages: PageRequest): Promise<Uint8Array<ArrayBuffer> | null>;
   /** Receives the complete file, verified and synced. */
@@ -29,6 +31,8 @@ const diskPauseMsMax = 1_000;
 const retryMs = 200;
 /** The download fails after this long without a chunk. The next attempt reuses the pages that have arrived. */
 const idleMsMax = 20_000;
+/** The pause after a download that had no room. It doubles with each one. */
+const shortagePauseMs = { first: 250, max: 8_000 };
 const progressIntervalMs = 5_000;
 
 /** Downloads database images from peers, one at a time and in chunks, resuming an earlier attempt where possible. */
@@ -41,6 +45,8 @@ export class ImageDownload {
   /** No chunk is requested before this time, to spare the disk. */
   #pausedUntilMs = 0;
   #progressedMs = 0;
+  /** Number of downloads without room since the last success. */
+  #shortages = 0;
 
   constructor(
     ports: { readonly clock: Clock; readonly timers: Timers },
@@ -62,7 +68,8 @@ export class ImageDownload {
     const id = ++this.#lastId;
     this.#progressedMs = this.#ports.clock.monotonicMs();
     this.#current = { id, job, lastChunkMs: this.#progressedMs, percent: 0 };
-    this.#toBackground({ type: "fetch-begin", id, shape: job.shape });
+    const { shape, patchUntil } = job;
+    this.#toBackground({ type: "fetch-begin", id, shape, ...(patchUntil !== undefined && { patchUntil }) });
   }
 
   receive(message: BackgroundMessage): void {
@@ -83,13 +90,21 @@ export class ImageDownload {
         break;
       case "fetch-done":
         this.#current = null;
+        this.#shortages = 0;
         current.job.fetched(message.image);
         break;
       case "fetch-failed":
         this.#current = null;
-        current.job.failed(message.reason);
+        if (message.lacks === "room") void this.#failLater(current.job, message.reason);
+        else current.job.failed(message.reason);
         break;
     }
+  }
+
+  /** The sender offers its database again as soon as the failure is known. */
+  async #failLater(job: ImageJob, reason: string): Promise<void> {
+    await delay(this.#ports.timers, Math.min(shortagePauseMs.first * 2 ** this.#shortages++, shortagePauseMs.max));
+    job.failed(reason);
   }
 
   async #request(id: number, job: ImageJob, pages: PageRequest): Promise<void> {

@@ -166,6 +166,8 @@ export class SnapshotReceiver {
     const source = (): string => (signal === null ? (this.#offeredAt({ index, term }) ?? address) : address);
     this.#download.begin({
       shape,
+      // The indexes of another history say nothing about this node's checkpoints.
+      patchUntil: signal === null ? index : Number.POSITIVE_INFINITY,
       request: async (ask) => this.#chunkOf(await network.call(source(), "snapshot-ask", { index, ask }, chunkOptions)),
       fetched: (image) => ended(done({ shape, image, receipts })),
       failed: missed,

@@ -96,7 +96,7 @@ export class NodeProbes {
     const index = Math.max(1, answer.meta.commitIndex);
     if (this.#mayHaveLeft && (await this.#reaches(index, sync ? timeoutMs : commitLagMs)))
       this.#mayHaveLeft &&= cluster.own === null || cluster.configurationIndex > node.commitIndex;
-    const isBehind = disk.isWaiting || disk.downloadError !== null;
+    const isBehind = disk.problem !== null;
     // A joining node knows the leader before it is a member.
     if (!this.isMember || this.#mayHaveLeft || isBehind) return { type: "store-not-ready" };
     if (this.#fullLeader.isStuck) return { type: "disk-full", isAlone: cluster.others.length === 0 };

@@ -10,7 +10,6 @@ import {
   makeReserve,
   makeSpare,
   openUnlessGone,
-  removeBase,
   runCheckpoint,
   saveReceipts,
   stageReplacement,
@@ -66,6 +65,8 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
     "make-reserve": ({ sizeBytes }) => makeReserve(files, dir, sizeBytes),
     checkpoint({ command, receipts }) {
       const { index } = command;
+      if (!fetches.admitsCheckpoint(index))
+        return post({ type: "checkpoint-failed", index, reason: "a newer database is about to be installed" });
       base = command.base;
       saveReceipts(files, dir, hasher, receipts);
       const copy = (): FromBackground => ({
@@ -75,7 +76,7 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       });
       post(unlessDiskFull(copy, (reason) => ({ type: "checkpoint-failed", index, reason })));
     },
-    "image-drop": ({ file }) => removeBase(files, dir, file),
+    "image-drop": ({ file }) => fetches.remove(file),
     "image-ask"({ id, file, pageSize, ask }) {
       // An image that checkpoints update no longer matches its entry.
       const handle = file === base ? null : openUnlessGone(files, `${dir}/${file}`);
@@ -91,7 +92,7 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       };
       post({ type: "replacement-staged", error: unlessDiskFull(stage, (reason) => reason) });
     },
-    "fetch-begin": ({ id, shape }) => fetches.begin(id, shape, base),
+    "fetch-begin": (message) => fetches.begin(message, base),
     "fetch-chunk": (message) => fetches.take(message),
     "fetch-drop": ({ isNeeded }) => fetches.drop(isNeeded),
     "archive-rows"({ command }) {

@@ -1,5 +1,6 @@
 import {
   assert,
+  damaged,
   dataPaths,
   done,
   failed,
@@ -9,7 +10,7 @@ import {
   term,
   type Verified,
 } from "../../base/mod.ts";
-import { clearFiles, type Files, verifyStored } from "../../ports/mod.ts";
+import { clearFiles, DamageError, type Files, verifyStored } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   decodeCheckpointRecord,
@@ -18,6 +19,7 @@ import {
   SlotKind,
 } from "../log/mod.ts";
 import { sumsChecksum, sumsNameOf } from "./base-sums.ts";
+import { type Disk, type Patch, withPatch } from "./patch-file.ts";
 import { checkpointFile, databaseFile, hardStateFile, snapshotFile } from "./paths.ts";
 import type { SnapshotShape } from "./shapes.ts";
 import { SlotFile } from "./slot-file.ts";
@@ -99,14 +101,43 @@ export function adoptSnapshot(files: Files, dir: string, hasher: Hasher, file: R
   if (!snapshot.ok) return failed(`the file ${snapshotFile} ${snapshot.error}`);
   const { value } = snapshot;
   if (value === null || value.index <= file.record.index) return done(null);
+  const isPatch = dataPaths.isPatchName(value.base);
+  const applied = isPatch ? applyPatch({ files, dir, hasher }, file, value.base) : done(null);
+  if (!applied.ok) return applied;
   // A later checkpoint may already have changed the image.
-  file.save({ ...value, target: logIndex(Math.max(value.target, file.record.target)) });
+  const target = logIndex(Math.max(value.target, file.record.target));
+  file.save({ ...value, target, base: isPatch ? databaseFile : value.base });
   return done(null);
 }
 
+/** Applies a patch to the last checkpoint's base file, which is `db.sqlite` afterwards. The error says why the patch is unusable. */
+function applyPatch(disk: Disk, file: RecordFile, name: string): Verified<null> {
+  renameBase(disk.files, disk.dir, file);
+  return unlessPatchDamaged(disk, name, (patch) => {
+    patch.applyTo(databaseFile);
+    return null;
+  });
+}
+
+function unlessPatchDamaged<T>(disk: Disk, name: string, use: (patch: Patch) => T): Verified<T> {
+  try {
+    return done(withPatch(disk, name, use));
+  } catch (error) {
+    if (!(error instanceof DamageError)) throw error;
+    return damaged(`the file ${name}, which has the newest pages, is corrupt or missing`);
+  }
+}
+
+/** Returns the record of the last completed checkpoint, without writing anything. Only the thread that runs checkpoints may ask. */
+export function lastCheckpoint({ files, dir, hasher }: Disk): CheckpointRecord {
+  const payload = SlotFile.read(files, `${dir}/${checkpointFile}`, SlotKind.checkpoint, hasher);
+  const record = payload === null ? null : decodeCheckpointRecord(payload);
+  return record?.ok === true ? record.value : initialRecord;
+}
+
 /**
- * At shutdown, removes the settings from an installed snapshot's record once a checkpoint has superseded it. Older
- * releases read that record too, and could not start with settings in it. Throws FileError.
+ * At shutdown, removes the settings and the patch from an installed snapshot's record once a checkpoint has superseded it. Older
+ * releases read that record too, and could not start with either in it. Throws FileError.
  */
 export function dropSnapshotSettings(files: Files, dir: string, hasher: Hasher): void {
   if (!files.exists(`${dir}/${snapshotFile}`)) return;
@@ -116,10 +147,11 @@ export function dropSnapshotSettings(files: Files, dir: string, hasher: Hasher):
   const snapshot = payload === null ? done(null) : decodeCheckpointRecord(payload);
   assert(snapshot.ok, "the record was readable when the node started");
   const { value } = snapshot;
-  if (value !== null && value.settings !== null) {
+  if (value !== null && (value.settings !== null || dataPaths.isPatchName(value.base))) {
     const file = RecordFile.open(files, dir, hasher);
     assert(file.ok, "the record was whole when the node started");
-    if (value.index <= file.value.record.index) slots.value.save(encodeCheckpointRecord({ ...value, settings: null }));
+    if (value.index <= file.value.record.index)
+      slots.value.save(encodeCheckpointRecord({ ...value, settings: null, base: databaseFile }));
     file.value.close();
   }
   slots.value.close();
@@ -142,8 +174,6 @@ export function renameBase(files: Files, dir: string, file: RecordFile): void {
   file.save({ ...record, base: databaseFile });
 }
 
-type Disk = { readonly files: Files; readonly dir: string; readonly hasher: Hasher };
-
 const { replacementFile } = dataPaths;
 
 /**
@@ -165,17 +195,44 @@ export function adoptReplacement(disk: Disk): void {
   if (payload === null) return;
   const record = decodeCheckpointRecord(payload);
   if (!record.ok) return;
-  const { base, pageCount, checksum, term } = record.value;
+  const { pageCount, checksum, term } = record.value;
+  const base = dataPaths.imageNameOf(record.value.base);
+  if (base !== record.value.base) patchIntoImage(disk, record.value, base);
   // A release that doesn't know the record deletes the image, and goes on with the old data.
   if (files.exists(`${dir}/${base}`) && sumsChecksum(files, dir, base, pageCount) === checksum) {
     // The process that staged the record may have been killed before it synced the directory.
     files.syncDir(dir);
     clearFiles(files, dir, ["log", "spare", "checkpoint"], "delete");
     replaceSlots(disk, hardStateFile, SlotKind.hardState, encodeHardState({ term, votedFor: null }));
-    replaceSlots(disk, checkpointFile, SlotKind.checkpoint, payload);
+    replaceSlots(disk, checkpointFile, SlotKind.checkpoint, encodeCheckpointRecord({ ...record.value, base }));
   }
   files.remove(path);
   files.syncDir(dir);
+}
+
+/** Turns the database and a replacement's patch into the replacement's image, resuming an interrupted attempt if necessary. */
+function patchIntoImage(disk: Disk, { base: name, checksum }: CheckpointRecord, image: string): void {
+  const { files, dir, hasher } = disk;
+  if (!files.exists(`${dir}/${name}`)) return;
+  if (!files.exists(`${dir}/${image}`)) {
+    const file = RecordFile.open(files, dir, hasher);
+    if (!file.ok) return;
+    renameBase(files, dir, file.value);
+    file.value.close();
+    // The old data may be destroyed only once the replacement's record is durable.
+    files.syncDir(dir);
+    const applied = unlessPatchDamaged(disk, name, (patch) => {
+      // A release that doesn't know the record may have changed the database since.
+      const fits = patch.checksumOver(databaseFile) === checksum;
+      if (fits) patch.applyTo(databaseFile);
+      return fits;
+    });
+    if (!applied.ok || !applied.value) return;
+    files.rename(`${dir}/${databaseFile}`, `${dir}/${image}`);
+    files.syncDir(dir);
+  }
+  const sums = `${dir}/${sumsNameOf(databaseFile)}`;
+  if (files.exists(sums)) files.rename(sums, `${dir}/${sumsNameOf(image)}`);
 }
 
 /** Atomically and durably replaces a slot file, whatever it contains. */

@@ -4,6 +4,7 @@ import { isDifference } from "../pages/mod.ts";
 import { SumsWriter, sumsChecksum } from "./base-sums.ts";
 import { RecordFile } from "./checkpoint-file.ts";
 import { LogPages, type VersionPlace } from "./log-pages.ts";
+import { withPatch } from "./patch-file.ts";
 import { withReserve } from "./reserve.ts";
 import type { CheckpointCommand } from "./shapes.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
@@ -33,6 +34,7 @@ function copyToBase(files: Files, dir: string, hasher: Hasher, command: Checkpoi
       command;
     assert(recordFile.record.target <= index, "a checkpoint that was cut short is never followed by one to less");
     recordFile.save({ ...recordFile.record, target: index });
+    if (command.patch !== undefined) withPatch({ files, dir, hasher }, command.patch, (patch) => patch.applyTo(base));
     copyPages(files, dir, hasher, command);
     verifyStored(sumsChecksum(files, dir, base, pageCount) === checksum, `the pages at ${index} are those of the log`);
     const at = { index, term, entryChecksum, segment, position };

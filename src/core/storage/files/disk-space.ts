@@ -74,6 +74,11 @@ export class DiskSpaceGuard {
     return true;
   }
 
+  /** Gives up all spare segments. New ones are requested when the log needs the next. */
+  dropSpares(): void {
+    this.#users.spares.trim(0);
+  }
+
   /** `newSegmentBytes` is the size of the segments that would have to be created. */
   #check(newSegmentBytes: number, isGrowing: boolean): Outcome<null> {
     const { files, dir, segmentBytes } = this.#options;

@@ -376,8 +376,9 @@ function requireFit(fits: boolean, reason: string): asserts fits {
 }
 
 /** Returns the frames of an entry that replaces the whole database. */
-export function imageFrames(index: LogIndex, term: Term, { file, ...shape }: CheckedImage): EntryFrames {
+export function imageFrames(index: LogIndex, term: Term, { file, beneath, ...shape }: CheckedImage): EntryFrames {
   const { pageSize, pageCount, checksum } = shape;
   const nowhere = { pgnos: new Uint32Array(0), segments: new Uint32Array(0), positions: new Float64Array(0) };
-  return { index, term, pageSize, pageCount, checksum, leaderTimeMs: null, ...nowhere, image: file };
+  const source = { image: file, ...(beneath !== undefined && { beneath }) };
+  return { index, term, pageSize, pageCount, checksum, leaderTimeMs: null, ...nowhere, ...source };
 }

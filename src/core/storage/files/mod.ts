@@ -1,10 +1,20 @@
 /** storage/files: the data directory: log segments, checkpoints, snapshots. */
-export { checksumOf, removeBase, SumsWriter, sumsChecksum, sumsNameOf, writeSums } from "./base-sums.ts";
+export {
+  checksumOf,
+  readSums,
+  removeBase,
+  SumsWriter,
+  sumBytes,
+  sumsChecksum,
+  sumsNameOf,
+  writeSums,
+} from "./base-sums.ts";
 export { runCheckpoint } from "./checkpoint.ts";
 export {
   adoptReplacement,
   adoptSnapshot,
   initialRecord,
+  lastCheckpoint,
   RecordFile,
   renameBase,
   stageReplacement,
@@ -17,10 +27,10 @@ export { changesFirstPage, hasOnlyNewSizes, sizeFieldOffsets } from "./first-pag
 export { type OpenedDir, openDir } from "./open-dir.ts";
 export { OverlaidPages } from "./overlaid-pages.ts";
 export { PageVersions } from "./page-versions.ts";
+export { type Disk, encodePatchTable, patchRowBytes, slotHeaderBytes, withPatch } from "./patch-file.ts";
 export {
   changesDir,
   databaseFile,
-  fetchFile,
   hardStateFile,
   inlinePendingFile,
   logDir,
@@ -28,6 +38,8 @@ export {
   rowFilesOf,
   segmentIdsOf,
   segmentPath,
+  spareNumbersOf,
+  sparePath,
 } from "./paths.ts";
 export { PendingPages } from "./pending-pages.ts";
 export { PendingRows, type RowSource } from "./pending-rows.ts";
@@ -44,10 +56,10 @@ export type {
   LogDescription,
   SnapshotShape,
 } from "./shapes.ts";
-export { SnapshotFetch } from "./snapshot-fetch.ts";
 export { SnapshotPages } from "./snapshot-pages.ts";
-export { makeSpare, type SegmentSource } from "./spare-segments.ts";
+export { fillWithZeros, makeSpare, type SegmentSource } from "./spare-segments.ts";
 export { Storage } from "./storage.ts";
+export { SyncingWriter } from "./syncing-writer.ts";
 export { type TransactionChanges, writeChanges } from "./transaction-changes.ts";
 export { stampStep, TransactionPages } from "./transaction-pages.ts";
 export { Upload } from "./upload.ts";

@@ -2,7 +2,9 @@ import { garbage, type Hasher, type LogIndex } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { type BaseShape, isDifference, manyVersions, PageIndex } from "../pages/mod.ts";
 import { BaseFile } from "./base-sums.ts";
+import { openUnlessGone } from "./file-pages.ts";
 import { type LogBuffer, LogPages } from "./log-pages.ts";
+import { Patch, PatchedBase } from "./patch-file.ts";
 import { RecentPages } from "./recent-pages.ts";
 
 /** One thread's access to all page versions: its own page index, and its open segment and base files. */
@@ -55,9 +57,17 @@ export class PageVersions {
   baseFile(base: BaseShape): BaseFile {
     const open = this.#bases.get(base.file);
     if (open !== undefined) return open;
-    const file = new BaseFile(this.#files, this.#dir, this.#hasher, base.file);
+    const file = this.#openBase(base);
     this.#bases.set(base.file, file);
     return file;
+  }
+
+  #openBase({ file, beneath }: BaseShape): BaseFile {
+    const disk = { files: this.#files, dir: this.#dir, hasher: this.#hasher };
+    // A patch is deleted once a checkpoint has applied it, which this thread may not have heard yet.
+    const patch = beneath === undefined ? null : openUnlessGone(this.#files, `${this.#dir}/${file}`);
+    if (beneath !== undefined && patch !== null) return new PatchedBase(disk, beneath, new Patch(disk, file, patch));
+    return new BaseFile(this.#files, this.#dir, this.#hasher, beneath ?? file);
   }
 
   /**
@@ -67,7 +77,7 @@ export class PageVersions {
   dropThrough(through: LogIndex): readonly string[] {
     const { pageSize, pageCount, base } = this.index.shape(through);
     const { versionCount } = this.index;
-    const bases = this.index.dropThrough({ index: through, file: base.file, pageSize, pageCount });
+    const bases = this.index.dropThrough({ index: through, file: base.beneath ?? base.file, pageSize, pageCount });
     // An idle thread would never collect the old index by itself.
     if (versionCount >= 4 * manyVersions) garbage.collect("all");
     this.#closeBases(bases);

@@ -4,8 +4,6 @@ export const { databaseFile, checkpointFile, hardStateFile, truncationFile, snap
 export const { commitMarkFile, logDir, changesDir } = dataPaths;
 /** In the log's directory: where the log began at the last clean stop, if that is before the checkpoint. */
 export const logStartFile = "start";
-/** Another node's database while it is being fetched. */
-export const fetchFile = "fetch.tmp";
 /** Placeholder that reserves disk space. It is deleted to free that space when the disk is full. */
 export const reserveFile = "reserve";
 /** Marker file: the log has used up the reserve. */

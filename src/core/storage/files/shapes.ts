@@ -14,6 +14,8 @@ export interface ImageShape {
 export interface CheckedImage extends ImageShape {
   /** File name in the data directory. */
   readonly file: string;
+  /** Present if the file is only a patch (`patch-file.ts`): the base file to which it applies. */
+  readonly beneath?: string;
 }
 
 /** Describes the database at a log index, as a Raft snapshot for a node that lacks the earlier log (Raft §7). */
@@ -72,6 +74,8 @@ export interface CheckpointCommand extends CheckpointPages {
    * thread may be about to open it.
    */
   readonly base: string;
+  /** A snapshot's patch, which must be applied to `base` before the log's pages. */
+  readonly patch?: string;
   readonly pageSize: number;
   readonly pageCount: number;
   readonly checksum: bigint;

@@ -131,8 +131,8 @@ export class Spares {
   }
 
   /** Removes spares that are not needed soon. Returns false if there are none. Throws FileError. */
-  trim(): boolean {
-    const surplus = this.#ready.splice(sparesMin);
+  trim(keptCount = sparesMin): boolean {
+    const surplus = this.#ready.splice(keptCount);
     for (const { path } of surplus) this.#options.files.remove(path);
     return surplus.length > 0;
   }

@@ -440,7 +440,8 @@ export class Storage {
     if (index <= newest.index || index < this.#readableFrom) return null;
     this.#readableFrom = index;
     const { pageSize, pageCount, base } = this.versions.index.shape(index);
-    const shape = { pageSize, pageCount, base: base.file, ...this.log.startAfter(index) };
+    const target = base.beneath === undefined ? { base: base.file } : { base: base.beneath, patch: base.file };
+    const shape = { pageSize, pageCount, ...target, ...this.log.startAfter(index) };
     return { ...this.log.table.at(index), ...shape, ...this.versions.index.plan(index) };
   }
 

@@ -1,4 +1,5 @@
 import {
+  dataPaths,
   done,
   failed,
   type LogIndex,
@@ -49,6 +50,8 @@ const versionWithSettings = 3;
 const versionWithDatabases = 4;
 /** The same for settings with `tokens`. */
 const versionWithTokens = 5;
+/** The same for a record whose `base` is a patch, which an older release would take for a whole database. */
+const versionWithPatch = 6;
 const at = {
   version: 0,
   baseBytes: 2,
@@ -74,6 +77,7 @@ const baseAt = {
   [versionWithSettings]: at.base,
   [versionWithDatabases]: at.base,
   [versionWithTokens]: at.base,
+  [versionWithPatch]: at.base,
 } as const;
 
 /** Returns the oldest format version that can hold the settings. */
@@ -88,7 +92,7 @@ function versionFor(entry: SettingsEntry | null): keyof typeof baseAt {
 export function encodeCheckpointRecord(record: CheckpointRecord): Uint8Array<ArrayBuffer> {
   const base = new TextEncoder().encode(record.base);
   const { membership, settings } = record;
-  const used = versionFor(settings);
+  const used = dataPaths.isPatchName(record.base) ? versionWithPatch : versionFor(settings);
   const membershipAt = baseAt[used] + base.length;
   const settingsAt = membershipAt + (membership?.body.length ?? 0);
   const payload = new Uint8Array(settingsAt + (settings?.body.length ?? 0));
@@ -110,10 +114,10 @@ export function encodeCheckpointRecord(record: CheckpointRecord): Uint8Array<Arr
     setNatural(view, at.membershipTerm, membership.term);
     payload.set(membership.body, membershipAt);
   }
+  if (used >= versionWithSettings) view.setUint32(at.membershipBytes, settingsAt - membershipAt, true);
   if (settings !== null) {
     setNatural(view, at.settingsIndex, settings.index);
     setNatural(view, at.settingsTerm, settings.term);
-    view.setUint32(at.membershipBytes, settingsAt - membershipAt, true);
     payload.set(settings.body, settingsAt);
   }
   return payload;

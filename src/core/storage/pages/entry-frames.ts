@@ -19,6 +19,8 @@ export interface EntryFrames {
   readonly positions: Float64Array;
   /** For an image entry, the file in the data directory that replaces the whole database; `pgnos` is then empty. Otherwise null. */
   readonly image: string | null;
+  /** Present if `image` is only a patch: the base file to which it applies. */
+  readonly beneath?: string;
 }
 
 /** Flag bit in the position of a page delta. The bit is free, because everything in the log is 4-byte aligned. */
@@ -32,6 +34,8 @@ export interface BaseShape {
   readonly index: LogIndex;
   /** File name in the data directory. */
   readonly file: string;
+  /** Present if `file` is only a patch: the base file to which it applies. The next checkpoint merges the two. */
+  readonly beneath?: string;
   readonly pageSize: number;
   readonly pageCount: number;
 }

@@ -84,7 +84,8 @@ export class PageIndex {
     if (entryFrames.image === null) {
       assert(pageSize === this.#baseAt(index).pageSize, "only an image changes the page size");
     } else {
-      this.#bases.push({ index, file: entryFrames.image, pageSize, pageCount });
+      const { image: file, beneath } = entryFrames;
+      this.#bases.push({ index, file, pageSize, pageCount, ...(beneath !== undefined && { beneath }) });
     }
     this.#entries.push({ index, pageCount });
     if (pgnos.length >= manyVersions) {

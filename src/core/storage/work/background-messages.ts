@@ -53,9 +53,10 @@ export type ToBackground =
   | { readonly type: "image-reuse"; readonly file: string }
   /**
    * Starts fetching another node's database page by page, replacing any fetch in progress. The thread requests pages
-   * with `fetch-ask`, and reuses those from an earlier transfer.
+   * with `fetch-ask`, and reuses those from an earlier transfer. With `patchUntil`, the result may be a patch, and checkpoints to lower
+   * indexes then fail until it is dropped.
    */
-  | { readonly type: "fetch-begin"; readonly id: number; readonly shape: ImageShape }
+  | { readonly type: "fetch-begin"; readonly id: number; readonly shape: ImageShape; readonly patchUntil?: number }
   /** The reply to a page request (`encodePageChunk`). */
   | {
       readonly type: "fetch-chunk";
@@ -109,7 +110,7 @@ export type FromBackground =
   /** The disk is full. The partial file has been deleted. */
   | { readonly type: "spare-failed"; readonly path: string; readonly reason: string }
   | { readonly type: "checkpoint-done"; readonly index: LogIndex; readonly baseBytes: number }
-  /** The disk is full. The log still has everything, so the checkpoint can be retried later. */
+  /** The disk is full, or a patch is waiting. The log still has everything, so the checkpoint can be retried later. */
   | { readonly type: "checkpoint-failed"; readonly index: LogIndex; readonly reason: string }
   /** Flow control: a chunk is being written, and the next one may be sent. */
   | { readonly type: "upload-credit"; readonly id: RequestId }
@@ -138,7 +139,8 @@ export type FromBackground =
   | { readonly type: "fetch-done"; readonly id: number; readonly image: CheckedImage }
   /** The chunk for this request was unusable. The request remains open. */
   | { readonly type: "fetch-damaged"; readonly id: number; readonly ask: PageRequest }
-  | { readonly type: "fetch-failed"; readonly id: number; readonly reason: string; readonly isDiskFull?: boolean }
+  /** If it `lacks` the room of the `spares`, the next attempt can go on once the engine has deleted them. */
+  | { readonly type: "fetch-failed"; readonly id: number; readonly reason: string; readonly lacks?: "room" | "spares" }
   /** Null if the file no longer exists. */
   | { readonly type: "image-chunk"; readonly id: number; readonly bytes: Uint8Array<ArrayBuffer> | null }
   /** The next bytes of a file. */

@@ -142,6 +142,8 @@ export type ToEngine =
   | { readonly type: "spare"; readonly path: string }
   /** The file of a `want-spare` can't be created now, because the disk is full. */
   | { readonly type: "spare-failed"; readonly path: string }
+  /** Deletes the spare segments, because a download needs their room. No reply. */
+  | { readonly type: "drop-spares" }
   /** Checks for free space again, some time after `disk-full`. Reply: `disk-full` or `disk-free`. */
   | { readonly type: "try-again" }
   /** Reply: `write-lease`. The next message to the engine ends the lease. */

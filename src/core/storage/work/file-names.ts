@@ -31,7 +31,7 @@ export const isLeftover = (name: string): boolean =>
     name,
   );
 
-const imagePattern = /^image-(\d+)\.(?:sqlite|sums)$/;
+const imagePattern = /^image-(\d+)\.(?:sqlite|sums|patch)$/;
 
 /**
  * Generates names for verified images. Names are never reused, because a checkpoint renames an image to `db.sqlite`
@@ -48,7 +48,7 @@ export class ImageNames {
   }
 }
 
-/** Also true for the file of page hashes beside an image. */
+/** Also true for a patch, and for the file of page hashes beside an image. */
 export const isImageName = (name: string): boolean => imagePattern.test(name);
 
 /** Deletes the database and the log that a damaged node has set aside. Throws FileError. */

@@ -33,6 +33,7 @@ const passing: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>([
   "mark-committed",
   "spare",
   "spare-failed",
+  "drop-spares",
   "try-again",
   "ping",
   "drop-caches",
@@ -227,6 +228,7 @@ export class EngineWorker {
         this.#tryAgain();
       },
       "spare-failed": ({ path }) => storage.spareFailed(path),
+      "drop-spares": () => storage.room.dropSpares(),
       "try-again": () => this.#tryAgain(),
       "request-write-lease": () => post({ type: "write-lease", lease: storage.grantLease(writer.counters) }),
       "return-write-lease": (message) => {

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import { logIndex, Prng, present, term } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
+import { ImageDraft } from "../../../../src/core/storage/background/image-draft.ts";
+import { SnapshotFetch } from "../../../../src/core/storage/background/snapshot-fetch.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { FilePages } from "../../../../src/core/storage/files/file-pages.ts";
 import type { CheckedImage } from "../../../../src/core/storage/files/mod.ts";
 import { SlotFile } from "../../../../src/core/storage/files/slot-file.ts";
-import { SnapshotFetch } from "../../../../src/core/storage/files/snapshot-fetch.ts";
 import { encodeSettings, firstSettings, SlotKind } from "../../../../src/core/storage/log/mod.ts";
 import { encodePageChunk, pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { ImageNames } from "../../../../src/core/storage/work/file-names.ts";
@@ -185,7 +186,8 @@ test("a snapshot fetch rejects a chunk that omits a page which the receiver does
   const { pageCount, checksum, file } = putImage(files);
   const source = new FilePages(files.open(`${dir}/${file}`, "read"), pageSize);
   const whole = { first: 1, hashes: BigUint64Array.from(pages, (page, at) => pageHash(hasher, at + 1, page)) };
-  const fetch = new SnapshotFetch(files, dir, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
+  const shape = { pageSize, pageCount, checksum };
+  const fetch = new SnapshotFetch(hasher, shape, new ImageDraft({ files, dir, hasher }, shape, "db.sqlite"));
   const [ask] = fetch.asks();
   expect(fetch.take(encodePageChunk(source, whole, hasher))).toEqual({ ok: false, error: "page 1 was not sent" });
   expect(fetch.isWhole).toBe(false);

@@ -1,10 +1,12 @@
 import { assert, joinBytes, type LogIndex, logIndex, Prng, present, type Term } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
+import { ImageDraft } from "../../../../src/core/storage/background/image-draft.ts";
+import { PatchDraft, patchableBase } from "../../../../src/core/storage/background/patch-draft.ts";
+import { SnapshotFetch } from "../../../../src/core/storage/background/snapshot-fetch.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { FilePages } from "../../../../src/core/storage/files/file-pages.ts";
 import { PageVersions } from "../../../../src/core/storage/files/page-versions.ts";
 import type { CheckedImage } from "../../../../src/core/storage/files/shapes.ts";
-import { SnapshotFetch } from "../../../../src/core/storage/files/snapshot-fetch.ts";
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { type EntryFrames, encodePageChunk, type PageSource } from "../../../../src/core/storage/pages/mod.ts";
 import { ImageNames } from "../../../../src/core/storage/work/file-names.ts";
@@ -176,15 +178,24 @@ export class Replica {
   }
 
   /** Fetches a database. Some chunks arrive late, twice or damaged. */
-  fetch(pages: PageSource, checksum: bigint): CheckedImage {
+  fetch(pages: PageSource, checksum: bigint, mayPatch = false): CheckedImage {
     const { pageSize, pageCount } = pages;
-    let fetch = new SnapshotFetch(this.files, dir, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
+    const disk = { files: this.files, dir, hasher };
+    const shape = { pageSize, pageCount, checksum };
+    const base = mayPatch ? patchableBase(disk, shape) : null;
+    const begin = (): SnapshotFetch =>
+      new SnapshotFetch(
+        hasher,
+        shape,
+        base === null ? new ImageDraft(disk, shape, "db.sqlite") : new PatchDraft(disk, shape, base, "store"),
+      );
+    let fetch = begin();
     let asks = [...fetch.asks()];
     while (!fetch.isWhole) {
       if (this.#rng.chance(1, 20)) {
         // Restarts the transfer with the existing file.
-        fetch.close();
-        fetch = new SnapshotFetch(this.files, dir, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
+        fetch.draft.close();
+        fetch = begin();
         asks = [...fetch.asks()];
       }
       const ask = asks.splice(this.#rng.below(asks.length), 1)[0];
@@ -199,7 +210,9 @@ export class Replica {
       mustDo(fetch.take(chunk));
       asks.push(...fetch.asks());
     }
-    return mustDo(fetch.finish(this.#imageNames));
+    const image = mustDo(fetch.finish(this.#imageNames));
+    fetch.draft.close();
+    return image;
   }
 
   /** Returns a file of this node as pages. */
@@ -209,7 +222,7 @@ export class Replica {
 
   install(leader: Replica, at: LogIndex): void {
     const snapshot = present(leader.storage.describeSnapshot(at), "a snapshot can be had");
-    const image = this.fetch(leader.snapshot(at), snapshot.checksum);
+    const image = this.fetch(leader.snapshot(at), snapshot.checksum, this.#rng.chance(3, 4));
     this.#otherEnd = { lastIndex: at, log: leader.log.slice(0, at) };
     const entryFrames = this.storage.installSnapshot(snapshot, image);
     this.log = leader.log.slice(0, at);
