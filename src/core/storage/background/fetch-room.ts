@@ -1,8 +1,8 @@
 import { dataPaths, friendlySize } from "../../base/mod.ts";
 import { type Disk, logDir, openUnlessGone, spareNumbersOf, sparePath } from "../files/mod.ts";
 
-/** A download leaves this much of the disk free for the next chunk and the node's small files, or this share of a tiny disk. */
-const margin = { bytes: 1024 * 1024, share: 1 / 64 };
+/** A download leaves this much of the disk free for the next chunk and the node's small files. */
+export const marginBytes = 512 * 1024;
 
 /** `friendlySize` rounds to two digits or more, so adding a twentieth keeps the figure from being too small. */
 const roundedUp = (sizeBytes: number): string => friendlySize(Math.ceil(1.05 * sizeBytes));
@@ -22,7 +22,7 @@ export class FetchRoom {
 
   /** Negative if less than the margin is left. */
   get freeBytes(): number {
-    return this.#disk.files.space(this.#disk.dir).freeBytes - this.#marginBytes;
+    return this.#disk.files.space(this.#disk.dir).freeBytes - marginBytes;
   }
 
   /** What this download or an earlier one has taken. */
@@ -39,13 +39,9 @@ export class FetchRoom {
   /** Tells the operator what a download needs. `refusal` is the error of a disk that takes less than it claims to. */
   describeNeed(neededBytes: number, imageBytes: number, refusal: string | null): string {
     const lackingBytes = neededBytes - this.totalBytes;
-    const size = (bytes: number): string => `${roundedUp(bytes + this.#marginBytes)} of disk space`;
+    const size = (bytes: number): string => `${roundedUp(bytes + marginBytes)} of disk space`;
     if (refusal !== null) return `${refusal}; catching up needs up to ${size(imageBytes)}`;
     return `catching up needs ${size(neededBytes)}, so free another ${roundedUp(Math.max(0, lackingBytes))}`;
-  }
-
-  get #marginBytes(): number {
-    return Math.min(margin.bytes, Math.floor(margin.share * this.#disk.files.space(this.#disk.dir).totalBytes));
   }
 
   #sizeOf(paths: readonly string[]): number {
