@@ -22,7 +22,14 @@ import {
 } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import { removeBase } from "./base-sums.ts";
-import { dropSnapshotSettings, initialRecord, RecordFile, renameBase, saveSnapshot } from "./checkpoint-file.ts";
+import {
+  adoptSnapshot,
+  dropSnapshotSettings,
+  initialRecord,
+  RecordFile,
+  renameBase,
+  saveSnapshot,
+} from "./checkpoint-file.ts";
 import { DiskSpaceGuard } from "./disk-space.ts";
 import {
   type AppendedEntries,
@@ -498,7 +505,7 @@ export class Storage {
   }
 
   /**
-   * Closes everything, renames the base file to `db.sqlite` if it was an image, and records where the kept entries begin. No other
+   * Closes everything, turns an image or a patch into `db.sqlite`, and records where the kept entries begin. No other
    * thread may still be reading.
    */
   close(): void {
@@ -506,7 +513,9 @@ export class Storage {
     this.versions.close();
     this.#appender.close();
     this.#hardStateSlots.close();
-    if (this.versions.index.base.file !== databaseFile) this.#renameBase();
+    // A snapshot may have arrived after the last checkpoint of the stop.
+    const hasPatch = this.versions.index.shape(this.#checkpointIndex).base.beneath !== undefined;
+    if (hasPatch || this.versions.index.base.file !== databaseFile) this.#withDiskSpace(() => this.#settleBase());
     const { files, dir, hasher } = this.#options;
     dropSnapshotSettings(files, dir, hasher);
     const { start } = this.log.table;
@@ -514,12 +523,17 @@ export class Storage {
     saveLogStart(this.#options, start.index < this.#checkpointIndex ? record : null);
   }
 
-  #renameBase(): void {
+  #settleBase(): void {
     const { files, dir, hasher } = this.#options;
     const recordFile = RecordFile.open(files, dir, hasher);
     assert(recordFile.ok, "the record was whole when the node started");
-    renameBase(files, dir, recordFile.value);
-    recordFile.value.close();
+    try {
+      // If the snapshot is unusable, the next start says so.
+      adoptSnapshot(files, dir, hasher, recordFile.value);
+      renameBase(files, dir, recordFile.value);
+    } finally {
+      recordFile.value.close();
+    }
   }
 
   /** Runs idempotent work, freeing the reserve or spare segments and retrying if the disk is full. */

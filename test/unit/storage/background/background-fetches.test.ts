@@ -160,6 +160,15 @@ test.for([
   },
 );
 
+test("a stop right after a snapshot leaves its state in db.sqlite", () => {
+  const node = follower();
+  const next = changed(old, [9, 601]);
+  node.storage.installSnapshot(start, node.fetch(next));
+  node.storage.close();
+  expect(Buffer.compare(node.files.bytes(`${dir}/db.sqlite`), Buffer.concat(next.pages))).toBe(0);
+  expect(differenceAtEnd(node.files, mustOpen(openStorage(node.files, segmentBytes)), next)).toBeNull();
+});
+
 describe("a power cut at any step leaves the old state or the new one, and the next start needs no room", () => {
   const small = changed(empty, range(1, 12));
   const smallDisk = diskWith(small);
