@@ -87,7 +87,6 @@ export const sometimes: readonly string[] = [
   "conflicting entries cut off",
   "entries read from the disk for a follower that is behind",
   "entries kept across a restart",
-  "follower served from entries kept across a restart",
   "part of a transaction replicated",
   "heartbeat ahead of entries",
   "loaded database sent to a follower",
