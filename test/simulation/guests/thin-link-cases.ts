@@ -28,7 +28,7 @@ async function expectNoViolation(play: Play, seed = 1): Promise<void> {
       hub.start();
       await fleet.reachLeader([hub]);
     }
-    await fleet.fetch(fleet.leader, "/db/execute", ["CREATE TABLE trinket (a)", "CREATE TABLE sales (a)"]);
+    await fleet.fetch(fleet.leader, "/db/execute", ["CREATE TABLE blobs (a)", "CREATE TABLE sales (a)"]);
     fleet.far.disk.put(tokenFile, Buffer.from(await fleet.createToken("far")));
     await play(fleet, fleet.far);
   };
@@ -82,7 +82,7 @@ const cases: Cases = {
     await arrived;
   }),
   "a link that falls silent during a transfer is given up after 20 s": atRate(0.5, async (fleet, guest) => {
-    await fleet.fetch(fleet.leader, "/db/execute", ["INSERT INTO trinket VALUES (randomblob(100000))"]);
+    await fleet.fetch(fleet.leader, "/db/execute", ["INSERT INTO blobs VALUES (randomblob(100000))"]);
     await fleet.sim.sleep(50_000);
     assert.equal(fleet.farLosses, 0);
     for (const { name } of fleet.hubs) fleet.network.block(name, guest.name);

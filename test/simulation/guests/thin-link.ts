@@ -12,7 +12,7 @@ const transferMs = 70_000;
 
 type Transfer = (fleet: Fleet, guest: SimulatedNode, bytes: number) => Promise<void>;
 
-const lengthSql = "SELECT length(a) FROM trinket";
+const lengthSql = "SELECT length(a) FROM blobs";
 const awaitLength = (fleet: Fleet, guest: SimulatedNode, bytes: number): Promise<void> =>
   fleet.until(property, async () =>
     textOf(await fleet.send(guest, "/db/query?level=none", [lengthSql])).includes(`[${bytes}]`),
@@ -20,7 +20,7 @@ const awaitLength = (fleet: Fleet, guest: SimulatedNode, bytes: number): Promise
 
 export const transfers = {
   async entry(fleet, guest, bytes) {
-    await fleet.fetch(fleet.leader, "/db/execute", [`INSERT INTO trinket VALUES (randomblob(${bytes}))`]);
+    await fleet.fetch(fleet.leader, "/db/execute", [`INSERT INTO blobs VALUES (randomblob(${bytes}))`]);
     await awaitLength(fleet, guest, bytes);
   },
   async write(fleet, guest, bytes) {
@@ -46,6 +46,7 @@ export async function onThinLink(fleet: Fleet, bytesPerMs: number, work: () => P
 export async function playThinLink(fleet: Fleet, rng: Rng): Promise<void> {
   const bytesPerMs = rng.pick([0.125, 0.5, 2.5]);
   const transfer: Transfer = rng.pick([transfers.entry, transfers.write, transfers.answer]);
+  await fleet.fetch(fleet.leader, "/db/execute", ["CREATE TABLE blobs (a)"]);
   await onThinLink(fleet, bytesPerMs, () => transfer(fleet, fleet.far, bytesPerMs * transferMs));
-  await fleet.fetch(fleet.leader, "/db/execute", ["DELETE FROM trinket"]);
+  await fleet.fetch(fleet.leader, "/db/execute", ["DROP TABLE blobs"]);
 }
