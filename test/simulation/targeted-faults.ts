@@ -9,6 +9,12 @@ export interface TargetedFaultStep {
 const logSync = /^sync \S+\.log$/;
 const dirSync = /^sync folder /;
 
+const afterDownload = (rename: RegExp): readonly TargetedFaultStep[] => [
+  { call: rename, fault: null },
+  { call: /^sync \S+\/snapshot$/, fault: null },
+  { call: /^sync \S+\/checkpoint$/, fault: "power loss" },
+];
+
 /** Faults in windows of one or two disk accesses, which random faults hit only once in hundreds of seeds. */
 export const targetedFaults = {
   /** The killed process leaves entries in the operating system's cache, and its successor writes behind them. */
@@ -23,6 +29,9 @@ export const targetedFaults = {
     { call: /^rename \S+\/image-\d+\.sqlite \S+\/db\.sqlite$/, fault: null },
     { call: dirSync, fault: "power loss" },
   ],
+  /** The next checkpoint would sync the snapshot's pages. */
+  "power loss after a downloaded image": afterDownload(/^rename \S+\/fetch\.tmp /),
+  "power loss after a downloaded patch": afterDownload(/^rename \S+\/patch\.tmp /),
   /** A recycled segment has its new name, but still its old header. */
   "kill in a new segment": [
     { call: /^rename \S+ \S+\.log$/, fault: null },

@@ -153,6 +153,7 @@ test("a follower without disk space for the leader's snapshot is not ready until
   await replica.launch(["-raft-non-voter"]);
   const reason = async (): Promise<string> => (await ask(replica, "/status?key=store.disk_full")).text;
   await expect.poll(reason).toMatch(/no room for the leader's database: catching up needs 1\d MB/);
+  expect((await ask(replica, "/status?key=store.raft.copy_problem")).text).toMatch(/so free another \d+ MB/);
   expect(await readiness(replica)).toBe("503 [+]store not ready");
   expect(await metric(replica, "quolite_disk_free_bytes")).toBeLessThan(12_000_000);
   disk.empty();

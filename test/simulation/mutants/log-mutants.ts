@@ -148,8 +148,17 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/background/image-draft.ts",
     from: "    this.#handle.dataSync();\n",
     to: "",
-    where: { ...three, suffers: "isolation" },
+    where: { ...three, replacesOften: true, targetedFault: "power loss after a downloaded image" },
     seedsMax: 200,
+  },
+  {
+    name: "patch-not-synced",
+    about: "a patch is installed before it is on the disk",
+    file: "src/core/storage/background/patch-draft.ts",
+    from: "    handle.dataSync();\n    const fits",
+    to: "    const fits",
+    where: { ...three, suffers: "isolation", targetedFault: "power loss after a downloaded patch" },
+    seedsMax: 80,
   },
   {
     name: "patch-never-applied",
