@@ -89,7 +89,7 @@ async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Pro
   const { HubFollower, HubNetwork, readHubAccess } = await import("../cluster/guest/mod.ts");
   const access = readHubAccess(ports.files, hub);
   if (!access.ok) return access;
-  const network = new HubNetwork(ports.entropy);
+  const network = new HubNetwork();
   const followHub: PeerAccess["followHub"] = (host, { ownerId }) =>
     new HubFollower(host, {
       hub,

@@ -1,7 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { type CallOptions, type CallResult, type HubConnection, NoNetwork } from "../../peers/transport/mod.ts";
 import type { CallArguments, CallName } from "../../peers/wire/mod.ts";
-import { type Entropy, randomHex } from "../../ports/mod.ts";
 
 export interface HubRoute {
   readonly connection: HubConnection;
@@ -14,15 +13,8 @@ export interface HubRoute {
 export class HubNetwork extends NoNetwork {
   /** Null between connections. */
   route: HubRoute | null = null;
-  /** A forward ID has only 32 random bits, which could collide in a fleet, and which another guest could work out from the log. */
-  readonly #idMask: bigint;
   /** The token under which each request's idempotency key was first sent. The hub would not recognize a retry under another. */
   readonly #keySecrets = new WeakMap<object, string>();
-
-  constructor(entropy: Entropy) {
-    super();
-    this.#idMask = BigInt(`0x${randomHex(entropy, 8)}`);
-  }
 
   override addressOf(): string {
     return "hub";
@@ -36,15 +28,13 @@ export class HubNetwork extends NoNetwork {
   ): Promise<CallResult<N>> {
     const { route } = this;
     if (route === null) return { type: "unsent", reason: "this guest is not connected to its hub" };
-    const { requestOptions, write } = statementsIn(args) ?? {};
-    const key = requestOptions?.options.idempotencyKey;
+    const key = statementsIn(args)?.requestOptions.options.idempotencyKey;
     if (key !== undefined) {
       if ((this.#keySecrets.get(key) ?? route.secret) !== route.secret)
         return { type: "failed", error: { type: "refused", message: "this guest's token changed during the request" } };
       this.#keySecrets.set(key, route.secret);
     }
-    const masked = write ? { ...args, write: { ...write, id: write.id ^ this.#idMask } } : args;
-    const result = await route.connection.call(name, masked, options);
+    const result = await route.connection.call(name, args, options);
     const index = writtenIndexOf(result);
     if (index !== undefined) await route.awaitCopy(index);
     return result;
