@@ -136,10 +136,10 @@ export function lastCheckpoint({ files, dir, hasher }: Disk): CheckpointRecord {
 }
 
 /**
- * At shutdown, removes the settings and the patch from an installed snapshot's record once a checkpoint has superseded it. Older
- * releases read that record too, and could not start with either in it. Throws FileError.
+ * Removes the settings and the patch from an installed snapshot's record once a checkpoint has superseded it. Older releases read that
+ * record too, and could not start with either in it. No checkpoint may be running. Throws FileError.
  */
-export function dropSnapshotSettings(files: Files, dir: string, hasher: Hasher): void {
+export function retireSnapshotRecord(files: Files, dir: string, hasher: Hasher): void {
   if (!files.exists(`${dir}/${snapshotFile}`)) return;
   const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
   verifyStored(slots.ok, "the snapshot record is still whole");

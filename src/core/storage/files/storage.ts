@@ -1,5 +1,6 @@
 import {
   assert,
+  dataPaths,
   done,
   failed,
   type LogIndex,
@@ -24,10 +25,10 @@ import type { EntryFrames } from "../pages/mod.ts";
 import { removeBase } from "./base-sums.ts";
 import {
   adoptSnapshot,
-  dropSnapshotSettings,
   initialRecord,
   RecordFile,
   renameBase,
+  retireSnapshotRecord,
   saveSnapshot,
 } from "./checkpoint-file.ts";
 import { DiskSpaceGuard } from "./disk-space.ts";
@@ -455,7 +456,11 @@ export class Storage {
   /** Records that `runCheckpoint` has completed. Entries after `keepAfter` stay in the log, up to `keptBytesMax`. */
   checkpointed(through: LogIndex, keepAfter = through): void {
     const image = this.#lastImage(through);
-    this.#removeBases(this.versions.dropThrough(through));
+    const superseded = this.versions.dropThrough(through);
+    this.#removeBases(superseded);
+    // A node that is rolled back to an older release may not get to stop cleanly.
+    const { files, dir, hasher } = this.#options;
+    if (superseded.some(dataPaths.isPatchName)) this.#withDiskSpace(() => retireSnapshotRecord(files, dir, hasher));
     // A snapshot was installed during this checkpoint and has replaced the log, so there is nothing to compact.
     if (through < this.checkpointIndex) return;
     this.#checkpointIndex = through;
@@ -517,7 +522,7 @@ export class Storage {
     const hasPatch = this.versions.index.shape(this.#checkpointIndex).base.beneath !== undefined;
     if (hasPatch || this.versions.index.base.file !== databaseFile) this.#withDiskSpace(() => this.#settleBase());
     const { files, dir, hasher } = this.#options;
-    dropSnapshotSettings(files, dir, hasher);
+    retireSnapshotRecord(files, dir, hasher);
     const { start } = this.log.table;
     const record = { ...initialRecord, ...start, ...this.log.startAfter(start.index) };
     saveLogStart(this.#options, start.index < this.#checkpointIndex ? record : null);
