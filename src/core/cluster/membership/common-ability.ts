@@ -45,6 +45,15 @@ interface Answer {
 const keyOf = ({ id, address, dataDirId = "" }: NodeAddress): string => `${id} ${address} ${dataDirId}`;
 
 /**
+ * Returns null if that is unknown. Only a leader looks for hashed keys, and going back to plain ones would reveal them, so a read replica
+ * without that ability only delays their first use, as a silent member does.
+ */
+function hasAbility({ voter }: Member, answer: Answer | undefined, ability: Wanted): boolean | null {
+  const has = answer?.names?.includes(ability) ?? null;
+  return has === false && !voter && ability === "hashed-keys" ? null : has;
+}
+
+/**
  * Finds out which abilities all members have. Every voter asks all members, so that a new leader knows it although its predecessor is
  * gone. In a fleet some read replica is always away, so the replicas' answers are also kept on disk. A read replica never leads, and asks
  * only the voters.
@@ -139,7 +148,7 @@ export class CommonAbility {
     for (const [key, member] of others) if (!this.#answers.has(key)) void this.#follow(member);
     this.#save();
     for (const ability of wanted) {
-      const answers = Array.from(this.#answers.values(), ({ names }) => names?.includes(ability) ?? null);
+      const answers = Array.from(others, ([key, member]) => hasAbility(member, this.#answers.get(key), ability));
       const wasCommon = this.states[ability] === "all";
       this.states[ability] = answers.includes(false)
         ? "not-all"

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { logIndex, nodeId, outboundAddress, term } from "../../../../src/core/base/mod.ts";
 import { AbilityFile, CommonAbility } from "../../../../src/core/cluster/membership/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import type { PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
@@ -99,6 +99,31 @@ test("a read replica's abilities outlive the leader's process, but not its own d
   await stateAfterStart(abilities);
   files.put("data/raft/abilities.json", new Uint8Array(100));
   expect(await stateAfterStart(null)).toBe("unknown");
+});
+
+test("only a voter counts as lacking hashed keys, and not an outbound-only replica that is away", async () => {
+  const harness = new Loopback();
+  const membersWith = (voter: boolean, address: string) => ({
+    members: [...membersOf("a").members, { id: nodeId("r"), address, voter }],
+  });
+  const cluster = new ClusterState(nodeId("a"), membersOf("a"));
+  const call = async (address: string) =>
+    address === "old" ? { type: "answered", value: { names: ["receipts"] }, body: null } : { type: "unsent" };
+  const file = new AbilityFile(new FaultyFiles(), "data");
+  const ports = { timers: harness.timers, signal: new AbortController().signal, file };
+  const common = new CommonAbility({ cluster, network: { call: call as PeerNetwork["call"] } }, ports, () => undefined);
+  cluster.setRole({ type: "tell-role", role: "leader", term: term(1), leader: nodeId("a"), ticking: true });
+  const stateWith = async (voter: boolean, address: string): Promise<string> => {
+    const latest = { index: logIndex(1), configuration: membersWith(voter, address) };
+    cluster.setConfiguration({ type: "tell-configuration", latest, joining: null } as Parameters<
+      ClusterState["setConfiguration"]
+    >[0]);
+    await harness.run(100);
+    return common.states["hashed-keys"];
+  };
+  expect(await stateWith(false, outboundAddress("r"))).toBe("unknown");
+  expect(await stateWith(false, "old")).toBe("unknown");
+  expect(await stateWith(true, "old")).toBe("not-all");
 });
 
 test("an older member is an obstacle, and a silent one only if it votes and was never seen with the ability", async () => {
