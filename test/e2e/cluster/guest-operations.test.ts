@@ -86,7 +86,7 @@ test("a hub tells a guest why it is refused, counts that, and logs it once witho
   const reader = await guestSecret(hub, "reader", { perms: ["query", "backup"] });
   const till = await guestSecret(hub, "till");
   const kiosk = await guestSecret(hub, "kiosk");
-  expect(await refusalOf(hub, tenant)).toContain("bound to one database");
+  expect(await refusalOf(hub, tenant)).toContain("needs the permission replicate itself");
   for (let tries = 0; tries < 3; tries++)
     expect(await refusalOf(hub, reader)).toContain("lacks the permission replicate");
   expect(await refusalOf(hub, adminToken)).toContain("a secret from POST /tokens");

@@ -23,7 +23,7 @@ export const guestMutants: readonly Mutant[] = [
     name: "guest-chooses-forward-id",
     about: "a guest uses a follower's next forward ID, whose write is then taken for a retry",
     file: "src/core/server/guests/guest-statements.ts",
-    from: "forwardIdOf(write.id)",
+    from: "forwardIdOf(write.id, database)",
     to: "write.id",
     ...withGuests,
   },

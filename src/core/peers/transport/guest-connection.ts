@@ -1,4 +1,4 @@
-import { isBytes, type NodeId, outboundAddress, present } from "../../base/mod.ts";
+import { isBytes, outboundAddress, present } from "../../base/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
 import {
   type CallName,
@@ -7,6 +7,7 @@ import {
   encodeAdmission,
   type GuestHello,
   type GuestRefusal,
+  type GuestWelcome,
 } from "../wire/mod.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
 import type { IncomingCall, OutgoingReply } from "./call-types.ts";
@@ -126,12 +127,12 @@ export class GuestConnection implements PeerSocketEvents {
   }
 
   /** Begins to serve calls, which come from a node with this name whatever the guest says. */
-  admit(name: NodeId, bodyBytesMax: number, handler: CallHandler): void {
+  admit({ name, database }: GuestWelcome, bodyBytesMax: number, handler: CallHandler): void {
     const counting: CallHandler = { ...handler, called: (_, call) => this.#called(handler, call) };
     const from = { id: name, address: outboundAddress(name) };
     this.#server = new CallServer(this.#connection, from, counting, bodyBytesMax);
     this.#connection.allowFrames(frameBytesMax);
-    this.#connection.write(encodeAdmission({ type: "welcome", name }));
+    this.#connection.write(encodeAdmission({ type: "welcome", name, database }));
   }
 
   /** Keeps the sources of streamed replies from timing out. Call it once per interval while the link is congested. */

@@ -1,6 +1,12 @@
 /** A guest sends its hello, and the hub welcomes or refuses it once it has checked the token. Then the connection carries calls. */
 import { done, failed, type NodeId, nodeId, outboundAddress } from "../../base/mod.ts";
-import { decodeAdmission, decodeGuestHello, encodeGuestHello, type GuestHello } from "../wire/mod.ts";
+import {
+  decodeAdmission,
+  decodeGuestHello,
+  encodeGuestHello,
+  type GuestHello,
+  type GuestWelcome,
+} from "../wire/mod.ts";
 import type { Handshake, Peer } from "./handshake.ts";
 
 function opened(id: NodeId): ReturnType<Handshake["receive"]> {
@@ -9,16 +15,18 @@ function opened(id: NodeId): ReturnType<Handshake["receive"]> {
   return done({ peer, answer: null, refusal: null });
 }
 
-/** Creates the guest's end. Its `Peer` has the name that the hub has given to the connection. */
-export const dialGuestHandshake = (hello: GuestHello): Handshake => ({
+/** Creates the guest's end. */
+export const dialGuestHandshake = (hello: GuestHello, welcomed: (welcome: GuestWelcome) => void): Handshake => ({
   first: { bytes: new Uint8Array(0), hello: encodeGuestHello(hello) },
   checkStart: done,
   receive(head) {
     const heard = decodeAdmission(head);
     if (!heard.ok) return failed({ reason: `expected a hub's welcome, found ${heard.error}`, by: "other" });
     const admission = heard.value;
-    if (admission.type === "welcome") return opened(admission.name);
-    return failed({ reason: admission.reason, by: admission.type === "refused" ? "node" : "other" });
+    if (admission.type !== "welcome")
+      return failed({ reason: admission.reason, by: admission.type === "refused" ? "node" : "other" });
+    welcomed(admission);
+    return opened(admission.name);
   },
 });
 

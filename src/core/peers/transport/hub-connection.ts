@@ -1,6 +1,5 @@
-import type { NodeId } from "../../base/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
-import { type CallArguments, type CallName, followMsMax, type GuestHello } from "../wire/mod.ts";
+import { type CallArguments, type CallName, followMsMax, type GuestHello, type GuestWelcome } from "../wire/mod.ts";
 import { CallClient } from "./call-client.ts";
 import type { CallOptions, CallResult } from "./call-types.ts";
 import type { GuestPorts } from "./guest-connection.ts";
@@ -26,7 +25,7 @@ export class HubConnection {
   readonly #ports: GuestPorts;
   readonly #options: HubConnectionOptions;
   readonly #client: CallClient;
-  #connection: PeerConnection | null = null;
+  #welcome: GuestWelcome | null = null;
   #ending: Ending | null = null;
   #cancelCheck: () => void = () => {};
 
@@ -37,9 +36,9 @@ export class HubConnection {
     this.#client = new CallClient({ clock: ports.clock, timers: ports.timers, dial, idle: () => {} }, "hub");
   }
 
-  /** The name under which the hub lists this guest. Null unless it has admitted it. */
-  get name(): NodeId | null {
-    return this.#connection?.peer?.from.id ?? null;
+  /** Null until the hub has admitted this guest. */
+  get welcome(): GuestWelcome | null {
+    return this.#welcome;
   }
 
   /** Null until the connection has ended. */
@@ -79,8 +78,10 @@ export class HubConnection {
       },
     };
     const ports = { ...this.#ports, counters: noTraffic(), congestion: new Congestion(this.#ports.clock), arriving };
-    const connection = new PeerConnection(ports, dialGuestHandshake(hello), Number.POSITIVE_INFINITY, events);
-    this.#connection = connection;
+    const handshake = dialGuestHandshake(hello, (welcome) => {
+      this.#welcome = welcome;
+    });
+    const connection = new PeerConnection(ports, handshake, Number.POSITIVE_INFINITY, events);
     connection.attach(dial(connection));
     this.#watch(connection, 0);
     return connection;

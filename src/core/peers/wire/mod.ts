@@ -45,6 +45,7 @@ export {
   type GuestNews,
   type GuestPosition,
   type GuestRefusal,
+  type GuestWelcome,
   type HubUpdate,
 } from "./guest-messages.ts";
 export { type HeadValue, unpackHead } from "./head.ts";

@@ -5,7 +5,7 @@ import {
   type KeyedCredentials,
   type Recognition,
 } from "../../auth/mod.ts";
-import { databaseNameError, type Outcome, unreachable } from "../../base/mod.ts";
+import { type DatabaseIdentity, databaseNameError, type Outcome, unreachable } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { CommonAbility } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
@@ -26,7 +26,7 @@ import {
   type TokenCall,
   type TokenReply,
 } from "../../service/mod.ts";
-import type { TokenCommand, TokenRow } from "../../sql/request/mod.ts";
+import { listedIdentity, type TokenCommand, type TokenRow } from "../../sql/request/mod.ts";
 import { asOwnSql, plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
 import { decodeRights, defaultDatabase } from "./stored-rights.ts";
 import { shared, TokenCache } from "./token-cache.ts";
@@ -100,6 +100,15 @@ export class Tokens {
   /** Finds a token as of this node's latest commit. */
   findWithoutLag(hash: string): Recognition | Promise<Recognition> {
     return this.#context.host.isOpen ? this.#cache.findWithoutLag(hash) : "unavailable";
+  }
+
+  /** Finds the database of a bound token, in the same snapshot as the token. Null if there is none, or it can't be read now. */
+  async findDatabase(hash: string): Promise<{ readonly name: string; readonly identity: DatabaseIdentity } | null> {
+    const sql =
+      "SELECT db, iif(json_valid(settings), settings, NULL) AS settings FROM sqlite_tokens JOIN sqlite_databases AS list ON list.name = db WHERE hash = ?";
+    const rows = this.#context.host.isOpen ? await this.#lookUp<{ db: string; settings: unknown }>(sql, hash) : null;
+    const [row] = rows ?? [];
+    return row === undefined ? null : { name: row.db, identity: listedIdentity([row.db, row.settings]) };
   }
 
   /** Resolves to whether this node now has every earlier commit. Concurrent callers share one round. */

@@ -46,7 +46,7 @@ function admitted(body: Uint8Array<ArrayBuffer> | null = null) {
     seen.calls++;
     return { type: "answered", value: { names: [] } as never, body } as const;
   };
-  connection.admit(nodeId("till"), 8 << 20, { nowMs: () => 0, log() {}, called });
+  connection.admit({ name: nodeId("till"), database: null }, 8 << 20, { nowMs: () => 0, log() {}, called });
   return { connection, time, seen };
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { databaseIdentity } from "../../../../src/core/base/mod.ts";
 import { guestAbilities } from "../../../../src/core/peers/wire/mod.ts";
-import { type AdmissionFacts, decideAdmission } from "../../../../src/core/server/guests/admission.ts";
+import { type AdmissionFacts, decideAdmission, judgeAgain } from "../../../../src/core/server/guests/admission.ts";
 
 const hello = { secret: "qlt_1", version: "v1.0.0", abilities: guestAbilities };
 const tokenWith = (...permissions: readonly string[]) => ({ name: "till", permissions: new Set(permissions) });
@@ -9,10 +10,18 @@ const lastPlace: AdmissionFacts = {
   hasClusterKey: true,
   verifiesPeers: true,
   token: tokenWith("replicate"),
+  database: null,
   isCurrent: true,
   guestsOfToken: 3,
   guests: 9,
   guestsMax: 10,
+};
+
+const database = { name: "acme", identity: databaseIdentity(7) };
+const bound = {
+  hello: { ...hello, abilities: [...guestAbilities, "database-guests"] },
+  token: { ...tokenWith("replicate"), database: "acme" },
+  database,
 };
 
 test.each<[string, Partial<AdmissionFacts>, RegExp]>([
@@ -26,7 +35,11 @@ test.each<[string, Partial<AdmissionFacts>, RegExp]>([
   ["a token that can't be checked", { token: "unavailable" }, /^unavailable/],
   ["an unknown token at a full node", { token: "nobody", guests: 10 }, /^refused.*withdrawn/],
   ["an expired token", { token: "expired" }, /^refused.*expired/],
-  ["a tenant's token", { token: { ...tokenWith("all"), database: "acme" } }, /^refused.*one database/],
+  ["a bound token", bound, /^till$/],
+  ["a bound token with all", { ...bound, token: { ...tokenWith("all"), database: "acme" } }, /^refused.*itself/],
+  ["a bound token on a device of 0.7.0", { ...bound, hello }, /^refused.*upgrade the device/],
+  ["a bound token whose database was not found", { ...bound, database: null }, /^unavailable/],
+  ["a rename during the admission", { ...bound, database: { ...database, name: "other" } }, /^unavailable/],
   ["other permissions", { token: tokenWith("query", "backup", "join") }, /^refused.*lacks/],
   ["a missing ability", { hello: { ...hello, abilities: guestAbilities.slice(1) } }, /^refused.*v1.0.0 is too old/],
   ["a fifth device", { guestsOfToken: 4 }, /^refused.*4 devices/],
@@ -34,4 +47,11 @@ test.each<[string, Partial<AdmissionFacts>, RegExp]>([
 ])("admission with %s", (_, facts, expected) => {
   const admission = decideAdmission({ ...lastPlace, ...facts });
   expect(admission.ok ? admission.value : `${admission.error.type}: ${admission.error.reason}`).toMatch(expected);
+});
+
+test("a guest has to connect again after its database was renamed", () => {
+  expect(judgeAgain(bound.token, database).ok).toBe(true);
+  expect(judgeAgain({ ...bound.token, database: "other" }, database)).toMatchObject({
+    error: { reason: "its database was renamed" },
+  });
 });

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { logIndex } from "../../../../src/core/base/mod.ts";
+import { databaseIdentity, logIndex } from "../../../../src/core/base/mod.ts";
 import { type CallArguments, readArguments, writeArguments } from "../../../../src/core/peers/wire/mod.ts";
-import { checkStatements, onlyAtHub } from "../../../../src/core/server/guests/guest-statements.ts";
+import { checkStatements, onlyAtHub, onlyOneDatabase } from "../../../../src/core/server/guests/guest-statements.ts";
 import { internalOptions } from "../../../../src/core/service/mod.ts";
 import { withKey } from "../../../../src/core/sql/results/mod.ts";
 import { falseCalls } from "../../../support/false-calls.ts";
@@ -12,8 +12,13 @@ type Statements = CallArguments["statements"];
 const plain: Statements = { endpoint: "execute", format: "json", requestOptions: internalOptions("weak"), write: null };
 const write = { id: 7n, sinceIndex: logIndex(1), term: 1, isRetry: false };
 const keyed = (key: string, seq: number | null) => ({ requestOptions: withKey(plain.requestOptions, { key, seq }) });
-const check = (args: Partial<Statements>, body = "", token = "till") =>
-  checkStatements({ ...plain, ...args }, new TextEncoder().encode(body), token);
+const till = { token: "till", database: null };
+const tillOf = (name: string, identity: number) => ({
+  ...till,
+  database: { name, identity: databaseIdentity(identity) },
+});
+const check = (args: Partial<Statements>, body = "", guest: Parameters<typeof checkStatements>[2] = till) =>
+  checkStatements({ ...plain, ...args }, new TextEncoder().encode(body), guest);
 
 test.each<[string, Partial<Statements>, string, string]>([
   ["a load", { endpoint: "load" }, "", onlyAtHub],
@@ -45,7 +50,23 @@ test.each([
 
 test("a guest doesn't choose its forward ID, which stays the same under a new token", () => {
   expect(check({ write })).not.toMatchObject({ value: { write } });
-  expect(check({ write })).toEqual(check({ write }, "", "renewed"));
+  expect(check({ write })).toEqual(check({ write }, "", { ...till, token: "renewed" }));
+});
+
+test("the statements of a bound guest are confined to its database, and must name none", () => {
+  const options = { database: "acme", identity: 7, isConfined: true };
+  expect(check({}, "", tillOf("acme", 7))).toMatchObject({ value: { requestOptions: { options } } });
+  const requestOptions = internalOptions("weak", { ...plain.requestOptions.options, database: "other" });
+  expect(check({ requestOptions }, "", tillOf("acme", 7))).toEqual({ ok: false, error: onlyOneDatabase });
+});
+
+test("a forward ID belongs to one tenant, whatever that is called", () => {
+  const idIn = (name: string, identity: number) => {
+    const checked = check({ write }, "", tillOf(name, identity));
+    return checked.ok && checked.value.write?.id;
+  };
+  expect(idIn("acme", 7)).toBe(idIn("renamed", 7));
+  expect(idIn("acme", 7)).not.toBe(idIn("acme", 8));
 });
 
 test("the leader gets bounded timeouts and no hidden option through a follower", () => {
@@ -54,7 +75,7 @@ test("the leader gets bounded timeouts and no hidden option through a follower",
     for (const name of ["statements", "pipeline", "databases", "once", "import"] as const) {
       const call = calls.find((one) => one.name === name);
       const read = readArguments(name, call?.args);
-      const checked = read.ok ? checkStatements(read.value, new Uint8Array(call?.body ?? []), "till") : read;
+      const checked = read.ok ? checkStatements(read.value, new Uint8Array(call?.body ?? []), till) : read;
       if (!checked.ok) continue;
       expect(readArguments(name, writeArguments(name, checked.value))).toEqual(checked);
       const { timeoutMs, options } = checked.value.requestOptions;
