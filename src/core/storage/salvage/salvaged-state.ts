@@ -53,8 +53,11 @@ interface Candidate {
 export function findState(files: Files, dir: string, hasher: Hasher): Outcome<SalvagedState> {
   const disk = new DamagedDisk(new DraftFiles(files), dir, hasher);
   const stored = unlessUnreadable(() => readRecord(disk));
-  const record = stored?.ok === true ? stored.value : initialRecord;
-  const recovered = unlessUnreadable(() => recoverLog(new DraftFiles(disk.files), dir, hasher, record));
+  const { record, adopted } = stored?.ok === true ? stored.value : { record: initialRecord, adopted: done(null) };
+  // The log before a snapshot looks complete, although the snapshot has later writes.
+  const recovered = adopted.ok
+    ? unlessUnreadable(() => recoverLog(new DraftFiles(disk.files), dir, hasher, record))
+    : adopted;
   for (const read of [stored, recovered]) if (read?.ok === false && !("isDamage" in read)) return failed(read.error);
   const runs = readRuns(disk, record);
   const { candidate, pages } = choose(disk, candidatesOf(disk, record, runs));
@@ -81,15 +84,16 @@ function doubtsAboutEnd(recovered: Outcome<RecoveredLog> | null): string[] {
   return recovered.value.cut === null ? [] : doubt(`the log ends with ${recovered.value.cut}`);
 }
 
-function readRecord(disk: DamagedDisk): Verified<CheckpointRecord> {
+/** `adopted` has an error if the last snapshot is unusable. The record is then the checkpoint before it. */
+function readRecord(disk: DamagedDisk): Verified<{ record: CheckpointRecord; adopted: Verified<null> }> {
   const { files, dir, hasher } = disk;
   adoptReplacement(disk);
   const file = RecordFile.open(files, dir, hasher);
   if (!file.ok) return file;
-  adoptSnapshot(files, dir, hasher, file.value);
+  const adopted = adoptSnapshot(files, dir, hasher, file.value);
   renameBase(files, dir, file.value);
   file.value.close();
-  return done(file.value.record);
+  return done({ record: file.value.record, adopted });
 }
 
 /** Returns the states to try, in the order of preference. */

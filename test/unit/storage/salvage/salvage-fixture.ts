@@ -5,7 +5,15 @@ import { type SqlConnection, textRows } from "../../../../src/core/sql/sqlite/mo
 import { createVectorIndex, vectorBuiltIns } from "../../../../src/core/sql/vectors/mod.ts";
 import { type SalvageReport, salvageDir } from "../../../../src/core/storage/background/dir-salvage.ts";
 import { carryOut, DatabaseRows, DefaultDatabasePages, pagesOf } from "../../../../src/core/storage/databases/mod.ts";
-import { runCheckpoint, WritableFilePages } from "../../../../src/core/storage/files/mod.ts";
+import {
+  type CheckedImage,
+  checksumOf,
+  encodePatchTable,
+  runCheckpoint,
+  slotHeaderBytes,
+  WritableFilePages,
+} from "../../../../src/core/storage/files/mod.ts";
+import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { fixedPorts, startSqlite, utf8, wasm } from "../../sql/sqlite/sqlite-fixture.ts";
 import { dir, firstTerm, hasher, mustDo, mustOpen, openStorage } from "../files/storage-fixture.ts";
@@ -116,6 +124,17 @@ export function zero(files: FaultyFiles, path: string, from: number, length = pa
       .slice()
       .fill(0, from, from + length),
   );
+}
+
+/** Writes a patch that has every page of this database. */
+export function putPatch(files: FaultyFiles, file: string, database: Uint8Array): CheckedImage {
+  const pageCount = database.length / pageSize;
+  const pages = Array.from({ length: pageCount }, (_, nth) => database.subarray(nth * pageSize, (nth + 1) * pageSize));
+  const hashes = BigUint64Array.from(pages, (page, nth) => pageHash(hasher, nth + 1, page));
+  const slots = Uint32Array.from(pages, (_, nth) => nth + 1);
+  const parts = pages.flatMap((page) => [new Uint8Array(slotHeaderBytes), page]);
+  files.put(`${dir}/${file}`, Buffer.concat([...parts, encodePatchTable(hasher, pageSize, slots, hashes)]));
+  return { file, beneath: "db.sqlite", pageSize, pageCount, checksum: checksumOf(hashes) };
 }
 
 export interface Salvaged extends SalvageReport {

@@ -1,14 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { Prng, present } from "../../../../src/core/base/mod.ts";
+import { logIndex, Prng, present } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
 import type { FaultyFiles } from "../../../support/faulty-files.ts";
 import { firstSeed } from "../../../support/tier.ts";
-import { dir, firstTerm, mustDo, openStorage, putImage } from "../files/storage-fixture.ts";
+import { dir, firstTerm, mustDo, mustOpen, openStorage, putImage } from "../files/storage-fixture.ts";
 import {
   databasePath,
   History,
   numbers,
   pageSize,
+  putPatch,
   richHistory,
   type Salvaged,
   salvage,
@@ -272,6 +273,22 @@ describe("salvage of damaged files", () => {
       findings: [expect.stringContaining("after entry 1")],
       content: loaded.latest,
     });
+  });
+
+  test("a snapshot is saved from its patch, and reported if the patch or its record is corrupt", async () => {
+    const follower = early.clone();
+    const storage = mustOpen(openStorage(follower, 1 << 20));
+    const snapshot = { index: logIndex(500), term: firstTerm, membership: null, settings: null };
+    storage.installSnapshot(snapshot, putPatch(follower, "image-1.patch", bare.bytes(databasePath)));
+    expect(await salvage(follower.clone())).toMatchObject({ findings: [], content: history.states[2] });
+    for (const name of ["image-1.patch", "snapshot"]) {
+      const files = follower.clone();
+      files.put(`${dir}/${name}`, new Uint8Array(4 * pageSize).fill(7));
+      expect(await salvage(files)).toMatchObject({
+        findings: [expect.stringContaining(`uncertain: there may have been later writes (the file ${name}`)],
+        content: history.states[1],
+      });
+    }
   });
 
   test("a full disk leaves no file", async () => {
