@@ -110,9 +110,10 @@ export function adoptSnapshot(files: Files, dir: string, hasher: Hasher, file: R
   return done(null);
 }
 
-/** Applies a patch to the last checkpoint's base file, which is `db.sqlite` afterwards. The error says why the patch is unusable. */
+/** Applies a patch to the last checkpoint's base file, which is `db.sqlite` afterwards. The error says why that is impossible. */
 function applyPatch(disk: Disk, file: RecordFile, name: string): Verified<null> {
   renameBase(disk.files, disk.dir, file);
+  if (!disk.files.exists(`${disk.dir}/${databaseFile}`)) return damaged(`${databaseFile} is missing`);
   return unlessPatchDamaged(disk, name, (patch) => {
     patch.applyTo(databaseFile);
     return null;

@@ -297,6 +297,20 @@ test("a start names a patch that is damaged", () => {
   });
 });
 
+test("a start refuses to apply a patch while db.sqlite is missing, and goes on once the file is back", () => {
+  const node = follower();
+  const { files } = node;
+  const next = changed(old, [600]);
+  node.storage.installSnapshot(start, node.fetch(next));
+  files.rename(`${dir}/db.sqlite`, `${dir}/moved`);
+  expect(openStorage(files, segmentBytes)).toMatchObject({
+    isDamage: true,
+    error: expect.stringContaining("db.sqlite is missing"),
+  });
+  files.rename(`${dir}/moved`, `${dir}/db.sqlite`);
+  expect(differenceAtEnd(files, mustOpen(openStorage(files, segmentBytes)), next)).toBeNull();
+});
+
 test("a replacement whose patch no longer fits leaves the old data", () => {
   const node = follower();
   const { file, ...shape } = node.fetch(changed(old, [9]));
