@@ -3,11 +3,9 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { LentSnapshot } from "../../cluster/replication/mod.ts";
 import type { Snapshot } from "../../consensus/raft/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
+import { CopySlots } from "./copy-slots.ts";
 import type { Guest } from "./guest.ts";
 
-const slotsMax = 8;
-/** A copy that takes longer goes on without its slot, so that slow links don't keep the rest of a fleet waiting. */
-const slotMsMax = 30_000;
 /** Copies that begin within this time share a snapshot, and so the work of compressing it. */
 const sharedMsMax = 10_000;
 
@@ -21,21 +19,17 @@ interface SharedSnapshot {
 /** The snapshots that guests are copying. A guest can read only the one that it was offered, and pins it only while it is connected. */
 export class GuestCopies {
   readonly #host: NodeHost;
-  readonly #timers: Timers;
-  readonly #slotFreed: () => void;
   readonly #copies = new Map<Guest, SharedSnapshot>();
-  /** With the function that cancels each slot's timer. */
-  readonly #slots = new Map<Guest, () => void>();
+  readonly #slots: CopySlots;
   #newest: SharedSnapshot | null = null;
 
   constructor(host: NodeHost, timers: Timers, slotFreed: () => void) {
     this.#host = host;
-    this.#timers = timers;
-    this.#slotFreed = slotFreed;
+    this.#slots = new CopySlots(timers, slotFreed);
   }
 
   get hasSlot(): boolean {
-    return this.#slots.size < slotsMax;
+    return this.#slots.hasSlot;
   }
 
   /** Begins a copy that is newer than the guest's. Resolves to null if that is impossible now. */
@@ -45,8 +39,7 @@ export class GuestCopies {
     if (shared === null) return null;
     shared.guests++;
     this.#copies.set(guest, shared);
-    const cancelTimer = this.#timers.after(slotMsMax, () => this.#freeSlot(guest));
-    this.#slots.set(guest, cancelTimer);
+    this.#slots.take(guest);
     if ((await shared.lent.shape) !== null) return shared.offer;
     this.end(guest);
     return null;
@@ -66,13 +59,8 @@ export class GuestCopies {
     const shared = this.#copies.get(guest);
     if (shared === undefined) return;
     this.#copies.delete(guest);
-    this.#freeSlot(guest);
+    this.#slots.free(guest);
     if (--shared.guests === 0) shared.lent.release();
-  }
-
-  #freeSlot(guest: Guest): void {
-    this.#slots.get(guest)?.();
-    if (this.#slots.delete(guest)) this.#slotFreed();
   }
 
   #snapshotAfter(after: LogIndex): SharedSnapshot | null {

@@ -2,10 +2,8 @@ import { joinBytes, type LogIndex, logIndex, Turnover } from "../../base/mod.ts"
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 
-/** Limit for one message and one read. A larger entry travels alone. */
-const bytesMax = 1024 * 1024;
-/** Limit for one message once its deltas are whole pages again. */
-const logBytesMax = 4 * 1024 * 1024;
+/** Limits for one message and one read: as it is sent, and once its deltas are whole pages again. A larger entry travels alone. */
+export const messageBytesMax = { sent: 1024 * 1024, whole: 4 * 1024 * 1024 } as const;
 /** Reads occupy the engine's thread, so they pause for long enough to leave it to writes most of the time. */
 const readBytesPerMs = 20_000;
 /** The memory that a cached entry takes beside its bytes. */
@@ -51,7 +49,7 @@ export class GuestEntries {
       if (entry === undefined || entry.bytes === null) break;
       bytes += entry.bytes.length;
       logBytes += entry.logBytes;
-      if (parts.length > 0 && (bytes > bytesMax || logBytes > logBytesMax)) break;
+      if (parts.length > 0 && (bytes > messageBytesMax.sent || logBytes > messageBytesMax.whole)) break;
       parts.push(entry.bytes);
     }
     return { count: parts.length, bytes: joinBytes(parts) };
@@ -78,7 +76,7 @@ export class GuestEntries {
 
   /** Returns the number of bytes that it has read. */
   async #read(first: LogIndex, last: LogIndex): Promise<number> {
-    const batch = this.#host.isOpen ? await this.#host.committedEntries.read(first, last, bytesMax) : null;
+    const batch = this.#host.isOpen ? await this.#host.committedEntries.read(first, last, messageBytesMax.sent) : null;
     if (batch === null) return 0;
     this.#evictBeyond(this.#cacheBytesMax);
     let end = 0;

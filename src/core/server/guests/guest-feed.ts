@@ -16,24 +16,24 @@ import type { GuestMemory } from "./guest-memory.ts";
 import { type Standing, standingOf } from "./standing.ts";
 import { Turns } from "./turns.ts";
 
-const updatePace = { runningMax: 16, intervalMs: 1, waitMsMax: followMsMax };
+export const updatePace = { runningMax: 16, intervalMs: 1, waitMsMax: followMsMax };
 /** For reads of about 240 KiB. */
 const bulkPace = { runningMax: 4, intervalMs: 4, waitMsMax: followMsMax };
 /** The rate of entries for all guests together, before compression. */
-const entryBytesPerMs = 128_000;
+export const entryBytesPerMs = 128_000;
 /** A smaller payload fits into one packet anyway. */
 const compressedBytesMin = 1024;
 /** A guest that lacks no more than this doesn't wait for room in the memory budget. */
-const smallLogBytesMax = 128 * 1024;
+export const smallLogBytesMax = 128 * 1024;
 /** The time that another node needs to admit a guest, TLS handshake included, without neglecting its other work. */
 const admissionMs = 10;
 
-interface Delivery {
+export interface Delivery {
   readonly news: GuestNews;
   readonly body: Uint8Array<ArrayBuffer> | null;
 }
 
-const noNews: Delivery = { news: { type: "none" }, body: null };
+export const noNews: Delivery = { news: { type: "none" }, body: null };
 /** The guest tries again after this reply. */
 export const notNow = { type: "failed", error: { type: "not-open" } } as const;
 
@@ -118,7 +118,7 @@ export class GuestFeed {
     return this.inBulk(guest, async () => {
       const chunk = (await this.#copies.of(guest, index)?.pages(ask)) ?? null;
       if (chunk === null) return notNow;
-      return { type: "answered", value: {}, body: await this.#compressor.compress(`pages ${ask.first}`, chunk) };
+      return { type: "answered", value: {}, body: await this.compress(`pages ${ask.first}`, chunk) };
     });
   }
 
@@ -126,6 +126,15 @@ export class GuestFeed {
   async inBulk<T>(guest: Guest, run: () => Promise<T>): Promise<T | typeof notNow> {
     const state = (): "due" | "waiting" => (this.#context.memory.hasRoom ? "due" : "waiting");
     return (await this.#bulkReads.take({ state, run }, guest.gone)) ?? notNow;
+  }
+
+  /** See `SharedCompressor.compress`. */
+  async compress(place: string, bytes: Uint8Array<ArrayBuffer>): Promise<Uint8Array<ArrayBuffer>> {
+    return bytes.length < compressedBytesMin ? bytes : this.#compressor.compress(place, bytes);
+  }
+
+  get redialSpreadMs(): number {
+    return this.#context.guests() * admissionMs;
   }
 
   #standingOf(position: GuestPosition): Standing {
@@ -173,8 +182,7 @@ export class GuestFeed {
     const entries = node.logMetadata.slice(first, count, Number.POSITIVE_INFINITY);
     progress.sent(logIndex(first + count - 1));
     this.#updates.charge(bytes.length / entryBytesPerMs);
-    const body = bytes.length < compressedBytesMin ? bytes : await this.#compressor.compress(`entries ${first}`, bytes);
-    return { news: { type: "entries", entries }, body };
+    return { news: { type: "entries", entries }, body: await this.compress(`entries ${first}`, bytes) };
   }
 
   #answer({ progress }: Guest, { news, body }: Delivery, isOtherHistory: boolean): OutgoingReply<"follow"> {
@@ -185,7 +193,7 @@ export class GuestFeed {
       term: cluster.term,
       commitIndex: node.commitIndex,
       ageMs: Math.max(0, copy.age.ms ?? 0),
-      redialSpreadMs: this.#context.guests() * admissionMs,
+      redialSpreadMs: this.redialSpreadMs,
       isOtherHistory,
       news,
     };

@@ -1,5 +1,5 @@
 /**
- * One budget for the requests and unsent replies of all guests.
+ * One budget for the requests and unsent replies of all guests, and for what the node keeps about their named databases.
  *
  * Honest guests on slow links fill it together, so large replies wait while half of it is in use. Each guest counts toward that half with at
  * most one reply, so that a few who never read can't starve the others. Whatever exceeds the whole budget anyway costs the guest who holds
@@ -26,6 +26,11 @@ export class GuestMemory {
 
   get hasRoom(): boolean {
     return this.#fairBytes < this.bytesMax / 2;
+  }
+
+  /** Counts memory that belongs to no connection, and whose owner keeps to a share of the budget. A negative number releases it. */
+  charge(bytes: number): void {
+    this.#totalBytes += bytes;
   }
 
   /** Call whenever a connection's `heldBytes` may have changed, also after its end. */

@@ -111,6 +111,11 @@ export class DatabaseRows {
     return this.number(sql) === 1;
   }
 
+  /** Returns the root page of `sqlite_pages`, or 0 if there is none. */
+  rootPage(): number {
+    return this.number(rootSql);
+  }
+
   /** `base` is 0 for none. */
   layersOf(id: number, base: number): readonly number[] {
     const layers = [id];
@@ -165,7 +170,7 @@ export class DatabaseRows {
     if (snapshot === null || pgno > pgnoMax || layers.length > directLayersMax || !this.connection.inTransaction)
       return false;
     if (this.#finder === null || this.#finderStamp !== snapshot.stamp)
-      this.#finder = new PageFinder(snapshot, this.number(rootSql));
+      this.#finder = new PageFinder(snapshot, this.rootPage());
     this.#finderStamp = snapshot.stamp;
     // Each layer has its own cursor, because a scan advances through all of them at once.
     let cursor = 0;

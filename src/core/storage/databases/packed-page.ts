@@ -81,8 +81,11 @@ export function unpackPage(source: Uint8Array, into: Uint8Array, from = 0, to = 
 }
 
 /** Returns the page size that a packed page 1 states, or null if SQLite has no such size. */
-export function pageSizeIn(packed: Uint8Array): number | null {
-  const stated = uint16At(packed, headBytes + 16);
+export const pageSizeIn = (packed: Uint8Array): number | null => statedPageSize(packed, headBytes);
+
+/** The same for a page 1 that begins at this offset. */
+export function statedPageSize(bytes: Uint8Array, pageAt: number): number | null {
+  const stated = uint16At(bytes, pageAt + 16);
   const size = stated === 1 ? 65_536 : stated;
   return size >= 512 && (size & (size - 1)) === 0 ? size : null;
 }

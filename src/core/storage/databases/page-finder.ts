@@ -33,6 +33,8 @@ interface HeldPage {
 
 /** Looks up rows of `sqlite_pages` in one snapshot. It keeps the interior pages that it has passed, so a row usually takes one read. */
 export class PageFinder {
+  /** The overflow pages of the row that was found last. */
+  readonly overflowPgnos: number[] = [];
   readonly #store: PageStore;
   readonly #root: number;
   readonly #usableBytes: number;
@@ -130,6 +132,7 @@ export class PageFinder {
 
   /** Unpacks a row's `data`. Returns false unless the record is a NULL for the ID followed by one BLOB. */
   #unpack(leaf: Uint8Array, cell: number, into: Uint8Array): boolean {
+    this.overflowPgnos.length = 0;
     this.#at = cellAt(leaf, cell);
     const recordBytes = this.#varint(leaf);
     // Skip the row ID.
@@ -156,6 +159,7 @@ export class PageFinder {
     for (let done = local.length; done < length; ) {
       if (!this.#exists(pgno)) return null;
       this.#store.readPage(pgno, this.#overflow);
+      this.overflowPgnos.push(pgno);
       const partBytes = Math.min(length - done, this.#usableBytes - pgnoBytes);
       this.#record.set(this.#overflow.subarray(pgnoBytes, pgnoBytes + partBytes), done);
       done += partBytes;

@@ -5,29 +5,35 @@
  */
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
-import { PageType } from "./btree-pages.ts";
+import { isPointerMap, PageType, pointerEntryBytes } from "./btree-pages.ts";
 import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
 
 const interiorTypes: readonly number[] = [PageType.indexInterior, PageType.tableInterior];
 const leafTypes: readonly number[] = [PageType.indexLeaf, PageType.tableLeaf];
-/** The highest type of an entry in a pointer map, and the length of an entry. */
+/** The highest type of an entry in a pointer map. */
 const mapTypeMax = 5;
-const mapEntryBytes = 5;
 /** Even the smallest page has entries up to here. */
 const mapBytesChecked = 480;
 const freeblockHeadBytes = 4;
 const trunkHeadBytes = 8;
 const firstTrunkAt = 32;
 
-/** Zeroes the gap and the freeblocks of a B-tree page, and ignores other pages. `pageCount` is the file's approximate size. */
+/** Like `clearTreeSlack`, for any page. It ignores one that may be of another kind. `pageCount` is the file's approximate size. */
 export function clearSlack(pgno: number, page: Uint8Array, pageCount: number): void {
+  if (pgno > 1 && interiorTypes.includes(page[0] ?? 0) && mayBePointerMap(page)) return;
+  if (!mayBeLinked(pgno, page, pageCount)) clearTreeSlack(pgno, page);
+}
+
+/** Overflow and trunk pages begin with a page number, whose first byte looks like a type in files of over 16 million pages. */
+const mayBeLinked = (pgno: number, page: Uint8Array, pageCount: number): boolean =>
+  pgno > 1 && pageCount >= ((page[0] ?? 0) - 1) * 2 ** 24;
+
+/** Zeroes the gap and the freeblocks of a page that has the type of a B-tree page. */
+export function clearTreeSlack(pgno: number, page: Uint8Array): void {
   const header = pgno === 1 ? fileHeaderBytes : 0;
   const type = page[header] ?? 0;
   const isInterior = interiorTypes.includes(type);
   if (!isInterior && !leafTypes.includes(type)) return;
-  // Overflow and trunk pages begin with a page number, whose first byte looks like a type in files of over 16 million pages.
-  if (pgno > 1 && pageCount >= (type - 1) * 2 ** 24) return;
-  if (pgno > 1 && isInterior && mayBePointerMap(page)) return;
   let used = header + (isInterior ? 12 : 8) + 2 * uint16At(page, header + 3);
   const cellsAt = uint16At(page, header + 5) || 65_536;
   if (used > cellsAt || cellsAt > page.length) return;
@@ -42,16 +48,18 @@ export function clearSlack(pgno: number, page: Uint8Array, pageCount: number): v
 
 /** A pointer map of `auto_vacuum` may begin with the same byte as an interior page. */
 function mayBePointerMap(page: Uint8Array): boolean {
-  for (let at = 0; at < mapBytesChecked; at += mapEntryBytes) if ((page[at] ?? 0) > mapTypeMax) return false;
+  for (let at = 0; at < mapBytesChecked; at += pointerEntryBytes) if ((page[at] ?? 0) > mapTypeMax) return false;
   return true;
 }
+
+export const firstTrunkIn = (firstPage: Uint8Array): number => uint32At(firstPage, firstTrunkAt);
 
 /** Yields the trunk pages of a file's freelist, the newest first. Each one is valid until the next is asked for. */
 export function* trunksOf(pages: PageSource): Generator<readonly [pgno: number, trunk: Uint8Array], void> {
   const seen = new Set<number>();
   const trunk = new Uint8Array(pages.pageSize);
   pages.readPages(1, trunk);
-  for (let pgno = uint32At(trunk, firstTrunkAt); pgno > 1 && pgno <= pages.pageCount && !seen.has(pgno); ) {
+  for (let pgno = firstTrunkIn(trunk); pgno > 1 && pgno <= pages.pageCount && !seen.has(pgno); ) {
     seen.add(pgno);
     pages.readPages(pgno, trunk);
     yield [pgno, trunk];
@@ -72,6 +80,8 @@ export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array)
   const { pageCount } = pages;
   const leaves = new Uint8Array((pageCount >> 3) + 1);
   const trunks = new Set<number>();
+  const firstPage = new Uint8Array(pages.pageSize);
+  pages.readPages(1, firstPage);
   for (const [pgno, trunk] of trunksOf(pages)) {
     trunks.add(pgno);
     forEachLeaf(trunk, (leaf) => {
@@ -81,7 +91,7 @@ export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array)
   return (pgno, page) => {
     if (trunks.has(pgno)) page.fill(0, trunkEnd(page));
     else if (((leaves[pgno >>> 3] ?? 0) >> (pgno & 7)) & 1) page.fill(0);
-    else clearSlack(pgno, page, pageCount);
+    else if (!isPointerMap(pgno, firstPage) && !mayBeLinked(pgno, page, pageCount)) clearTreeSlack(pgno, page);
   };
 }
 

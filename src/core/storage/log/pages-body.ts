@@ -37,7 +37,7 @@ const inWords = (bytes: number): number => Math.ceil(bytes / wordBytes) * wordBy
  * The header of a `pages` or `part` entry's body, which the pages follow. Between its fixed fields and the frame table are
  * the replies to idempotent requests (`encodeReplies`, in a `pages` entry only) and the row changes (`storage/rows`).
  */
-interface PagesHead {
+export interface PagesHead {
   readonly pageSize: number;
   /** Number of pages in the database after the entry. In a part: after the whole transaction. */
   readonly pageCount: number;

@@ -30,7 +30,7 @@ export interface ThreadFacts extends Readonly<Pick<ReaderThread, "state" | "isEx
 export type ThreadCondition =
   /** It hangs in a user-defined function, and has to be replaced. */
   | "hung"
-  /** It belongs to a long write. */
+  /** It belongs to a long write, or to the maps of named databases. */
   | "reserved"
   | "starting"
   /** It runs a batch, and has been active recently. */

@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { type LogIndex, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { SnapshotServer } from "../../../../src/core/cluster/replication/snapshot-server.ts";
 import type { Snapshot } from "../../../../src/core/service/mod.ts";
-import type { PageList, PageRequest } from "../../../../src/core/storage/pages/mod.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/mod.ts";
+import type { SnapshotAsk } from "../../../../src/core/storage/work/mod.ts";
 import { entryFrames } from "../../storage/threads/pool-harness.ts";
 
 const pageSize = 4096;
@@ -11,7 +11,7 @@ const pageSize = 4096;
 interface Read {
   readonly id: number;
   readonly at: LogIndex;
-  readonly pages: PageRequest | PageList;
+  readonly pages: SnapshotAsk;
 }
 
 let history: FrameHistory;
@@ -67,7 +67,7 @@ function commit(index: number, pageCount: number): void {
 /** Answers the oldest read: each page holds its own number. */
 function answer(): void {
   const read = reads.shift();
-  if (read === undefined || "hashes" in read.pages) throw new Error("a list of pages is read");
+  if (read === undefined || !("pgnos" in read.pages)) throw new Error("a list of pages is read");
   const { pgnos } = read.pages;
   const pages = new Uint8Array(pgnos.length * pageSize);
   for (const [nth, pgno] of pgnos.entries()) pages.fill(pgno, nth * pageSize, (nth + 1) * pageSize);

@@ -1,5 +1,5 @@
 /** A reader pool with fake threads, a manually advanced clock, and a record of all its events. */
-import { logIndex, memorySizes, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
+import { isBytes, logIndex, memorySizes, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
 import type { WorkerEvents } from "../../../../src/core/ports/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
@@ -230,7 +230,7 @@ export class PoolHarness {
         },
         ran: () => undefined,
         reported: ({ type }) => this.events.push(type),
-        pagesRead: (ask, bytes) => this.events.push(`pages for ${ask}: ${bytes?.length}`),
+        pagesRead: (ask, bytes) => this.events.push(`pages for ${ask}: ${isBytes(bytes) ? bytes.length : undefined}`),
         log: (line) => this.events.push(`log: ${line}`),
         outlives: (damage) => (this.outlivesDamage ? Promise.resolve(`${damage}, but the node goes on`) : null),
         failed: (reason) => this.events.push(`failed: ${reason}`),

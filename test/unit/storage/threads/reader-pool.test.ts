@@ -616,7 +616,7 @@ describe("reading snapshot pages through the reader pool", () => {
     expect(harness.pool.readPages(1, logIndex(0), list)).toBe(false);
     harness.thread(0).ready();
     expect(harness.pool.readPages(2, logIndex(0), list)).toBe(true);
-    harness.thread(0).say({ type: "snapshot-chunk", id: 2, bytes: bytes(8192) });
+    harness.thread(0).say({ type: "snapshot-chunk", id: 2, answer: bytes(8192) });
     expect(harness.events.at(-1)).toBe("pages for 2: 8192");
   });
 
@@ -624,7 +624,7 @@ describe("reading snapshot pages through the reader pool", () => {
     const harness = poolOf();
     harness.pool.readPages(1, logIndex(0), list);
     harness.pool.readPages(2, logIndex(0), list);
-    harness.thread(0).say({ type: "snapshot-chunk", id: 1, bytes: bytes(8192) });
+    harness.thread(0).say({ type: "snapshot-chunk", id: 1, answer: bytes(8192) });
     harness.thread(0).die("out of memory");
     expect(harness.events.filter((event) => event.startsWith("pages"))).toEqual([
       "pages for 1: 8192",

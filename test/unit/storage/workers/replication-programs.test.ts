@@ -264,9 +264,10 @@ test.each([false, true])(
         const frames = leader.frames.filter((entryFrames) => entryFrames.index > leader.base.index);
         const known = bytes === 0 ? frames : [];
         reader.post({ type: "snapshot-ask", frames: known, at, id: 4, ask: message.ask });
-        const chunk = await reader.next("snapshot-chunk");
-        bytes += chunk.bytes.length;
-        follower.background.post({ type: "fetch-chunk", id: 9, ask: message.ask, bytes: chunk.bytes });
+        const { answer } = await reader.next("snapshot-chunk");
+        if (!(answer instanceof Uint8Array)) throw new Error("no chunk");
+        bytes += answer.length;
+        follower.background.post({ type: "fetch-chunk", id: 9, ask: message.ask, bytes: answer });
       } else if (image !== null) {
         const installed = await tell(
           follower,

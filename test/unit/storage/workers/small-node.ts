@@ -22,6 +22,8 @@ import {
   queueCancelToken,
   type SessionCommand,
   type SessionStep,
+  type SnapshotAnswer,
+  type SnapshotAsk,
   type StatementRequest,
   stopCancelToken,
   type ToBackground,
@@ -268,6 +270,11 @@ export class SmallNode {
   async commandSession(reader: Reader, id: number, command: SessionCommand, at: LogIndex): Promise<SessionStep> {
     reader.post({ type: "session", frames: this.#news(reader), at, id, command });
     return (await reader.next("session")).step;
+  }
+
+  async ask(reader: Reader, ask: SnapshotAsk, at = this.committed): Promise<SnapshotAnswer | null> {
+    reader.post({ type: "snapshot-ask", frames: this.#news(reader), at, id: 1, ask });
+    return (await reader.next("snapshot-chunk")).answer;
   }
 
   /** Reads the latest committed snapshot, or an older one. */
