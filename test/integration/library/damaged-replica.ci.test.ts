@@ -128,6 +128,13 @@ test("without its hub, a replica that can verify nothing serves nothing and dest
   await shows(await start(), "old");
 });
 
+variant("without its hub, a guest that can verify nothing names the damage beside the lost link", async () => {
+  const { hub, start, spoil } = await setUp("guest");
+  await hub.close();
+  spoil("checkpoint");
+  await expect(start()).rejects.toThrow(/copy was damaged, so it serves nothing.*; no connection to the hub/);
+});
+
 test("a guest whose link has died unnoticed serves its intact tables", async () => {
   const { fleet, start, spoil } = await setUp("guest");
   spoil("db.sqlite", 500_000, 500_010);

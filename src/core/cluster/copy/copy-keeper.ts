@@ -89,9 +89,14 @@ export class CopyKeeper {
 
   get status(): CopyStatus {
     const { age } = this;
-    const damage = this.#state.type === "damaged" ? damagedCopyProblem : null;
-    const problem = [damage, this.problem, this.#host.disk.problem].filter((one) => one !== null).join("; ") || null;
+    const problems = [this.#damageProblem, this.problem, this.#host.disk.problem];
+    const problem = problems.filter((one) => one !== null).join("; ") || null;
     return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
+  }
+
+  get #damageProblem(): string | null {
+    if (this.isLost) return lostCopyProblem;
+    return this.#state.type === "damaged" ? damagedCopyProblem : null;
   }
 
   /** False while reads would show an empty database in place of the copy that this node has had. */
@@ -126,7 +131,6 @@ export class CopyKeeper {
     this.#hadCopy = record.hadCopy || (this.#host.node.commitIndex === 0 && !this.mayRestore);
     if (!record.isCopyLost) return null;
     this.#state = { type: "lost" };
-    this.problem = lostCopyProblem;
     log.log("store", lostCopyProblem);
     return record.clusterId;
   }
