@@ -30,6 +30,9 @@ test("idempotency keys belong to the name of a guest's token, whatever its secre
   const renewed = await fleet.token(hub, "till");
   await sell("first", renewed, "tea");
   await expect(sell("second", renewed, "coffee")).rejects.toThrow(/key/);
+  await hub.tokens.drop("till");
+  const limited = await fleet.token(hub, "till", { tables: { "*": ["read", "insert"] } });
+  await expect(sell("third", limited, "tea")).rejects.toMatchObject({ code: "IDEMPOTENCY_KEY_REUSED" });
   expect(await rowsOf(hub)).toBe("old tea");
   await sell("first", await fleet.token(hub, "till-2"), "tea");
   expect(await rowsOf(hub)).toBe("old tea tea");
