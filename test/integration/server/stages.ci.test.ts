@@ -13,6 +13,8 @@ import { usualPorts } from "../../support/this-runtime.ts";
 type Stage = "prepare" | "listen" | "open" | "wasm" | "recovery" | "form" | "serve";
 
 const usual = await usualPorts();
+/** Other files that have run in this process may have left nodes behind, as by simulating a crash. */
+const earlierOwners = new Set(cacheOwners);
 const endOf = (exit: NodeExit): string => (exit.ok ? "ok" : exit.error.type);
 
 /** The addresses and the directory of a node. */
@@ -38,7 +40,7 @@ function nodeAt({ dir, http, raft }: Place, ports: RuntimePorts, flags: readonly
 /** Checks that the ports and the lock are free, that the process doesn't hold on to the node, and that the directory is usable. */
 async function expectRestart(place: Place, former: NodeServer): Promise<void> {
   await former.unlocked;
-  expect(cacheOwners.size).toBe(0);
+  expect([...cacheOwners].filter((owner) => !earlierOwners.has(owner))).toHaveLength(0);
   const node = nodeAt(place, usual, []);
   expect(await node.start()).toEqual({ ok: true, value: null });
   expect(endOf(await node.stop())).toBe("ok");
