@@ -368,6 +368,10 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "base/streams", "ports", "config", "consensus/raft", "peers/wire", "peers/transport"],
     types: ["cluster/host", "cluster/membership"],
   },
+  "cluster/outbox": {
+    modules: ["base", "ports", "sql/words", "sql/results", "sql/request", "cluster/guest"],
+    types: ["peers/wire", "peers/transport", "service"],
+  },
   "cluster/settings": {
     modules: ["ports", "sql/results"],
     types: [
@@ -505,6 +509,7 @@ export const table: Readonly<Record<string, Module>> = {
       "peers/wire",
       "peers/transport",
       "cluster/replication",
+      "service",
     ],
     types: [
       "config",
@@ -513,7 +518,6 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/work",
       "cluster/host",
       "cluster/membership",
-      "service",
       "server/handlers",
       "server/tokens",
     ],
@@ -573,10 +577,11 @@ export const table: Readonly<Record<string, Module>> = {
       "server/serving",
       "server/guests",
       "cluster/guest",
+      "cluster/outbox",
       "server/tls",
       "service",
     ],
-    types: ["metrics", "sql/extensions", "consensus/node", "api/http"],
+    types: ["metrics", "sql/extensions", "consensus/node", "api/http", "peers/wire"],
   },
   cli: {
     modules: [

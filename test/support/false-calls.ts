@@ -127,6 +127,15 @@ export function falseCalls(rng: Rng, facts: HubFacts): readonly FalseCall[] {
     import: keyed(rng, facts, "digest", rng.pick(["", "{", "{}", "x".repeat(70_000)])),
     restricted: statements(rng, facts, "json", false),
     queued: statements(rng, facts, "batch"),
+    outbox: statements(rng, facts, "batch", "0".repeat(32), "1".repeat(32), index(), false),
+    "outbox-send": {
+      args: [
+        ...[`${rng.below(3)}`.repeat(32), oddNatural(rng, 3), rng.chance(0.5), rng.chance(0.1)],
+        ...rng.pick([["default"], ["default"], ["own", oddNumber(rng)], ["named", oddNumber(rng), "shop"]]),
+      ],
+      body: bodyOf(rng, rng.chance(0.9) ? "batch" : "json", facts),
+    },
+    "outbox-counts": of(index(), index()),
     backup: of("binary", true, [], false),
     dump: of("sql-rowids", false, [], false),
     remove: of("n2"),

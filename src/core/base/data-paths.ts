@@ -72,10 +72,12 @@ export type FileKind =
   | "saved"
   /** Bookkeeping and scratch files, which the node can do without. */
   | "local"
+  /** A guest's writes for the hub, which outlast every copy of the database. */
+  | "outbox"
   | "lock";
 
 /** The directories in the order in which they are cleared. The identity is last, so that an interrupted command still finds it. */
-export const directories = ["log", "changes", "", "raft", "lock"] as const;
+export const directories = ["log", "changes", "outbox", "", "raft", "lock"] as const;
 export type Directory = (typeof directories)[number];
 
 export const pathOf = (dataDir: string, directory: Directory): string =>
@@ -90,6 +92,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [/./, "log"],
   ],
   changes: [[/./, "log"]],
+  outbox: [[/./, "outbox"]],
   "": [
     [databaseFile, "checkpoint"],
     ["db.sums", "checkpoint"],

@@ -10,9 +10,6 @@ export type FileReply =
   /** `code`: of a `FileError`, or null. */
   | { readonly type: "refused"; readonly code: string | null; readonly message: string };
 
-/** Time without calls after which the thread ends. */
-const idleMs = 10_000;
-
 /** Returns the message handler of the worker for slow disks. `post` sends the replies. */
 export function startFilesWorker(files: Files, post: (answer: FileReply) => void): (call: FileCall) => void {
   const run = fileCalls(files);
@@ -37,12 +34,15 @@ export class ThreadFiles {
   readonly files: AsyncFiles = new AsyncFiles((call) => this.#call(call));
   readonly #workers: Workers;
   readonly #timers: Timers;
+  readonly #idleMs: number;
   #thread: WorkerHandle | null = null;
   #pending: PendingCall[] = [];
   #openFiles = 0;
   #cancelIdle = (): void => {};
 
-  constructor({ workers, timers }: { readonly workers: Workers; readonly timers: Timers }) {
+  /** The thread ends after `idleMs` without calls. */
+  constructor({ workers, timers }: { readonly workers: Workers; readonly timers: Timers }, idleMs = 10_000) {
+    this.#idleMs = idleMs;
     this.#workers = workers;
     this.#timers = timers;
   }
@@ -77,7 +77,7 @@ export class ThreadFiles {
     // The file is gone even if its last sync has failed.
     if (call?.name === "close") this.#openFiles--;
     if (this.#pending.length > 0 || this.#openFiles > 0) return;
-    this.#cancelIdle = this.#timers.after(idleMs, () => {
+    this.#cancelIdle = this.#timers.after(this.#idleMs, () => {
       this.#thread?.terminate();
       this.#ended(null);
     });

@@ -11,6 +11,7 @@ import type { Config } from "../config/mod.ts";
 import type { Network } from "../peers/transport/mod.ts";
 import type { ClosingTimes, Logger, RuntimePorts } from "../ports/mod.ts";
 import type { QueuedWrites } from "../requests/queue/mod.ts";
+import type { Service } from "../service/mod.ts";
 import type { Extensions } from "../sql/extensions/mod.ts";
 import type { Backups } from "./backups.ts";
 import type { ChangesWebhook } from "./changes-webhook.ts";
@@ -110,8 +111,16 @@ export interface PeerAccess {
   readonly network: Network;
   readonly keys: ClusterKeys | null;
   /** Null unless this node is a guest. */
-  readonly followHub: ((host: NodeHost, identity: Identity) => ClusterSearch) | null;
+  readonly followHub: ((built: Built, identity: Identity) => Following) | null;
 }
+
+/** What a guest runs once its store is open. */
+interface Following {
+  readonly search: ClusterSearch;
+  readonly outbox: Outbox;
+}
+
+type Outbox = Pick<Service, "outbox"> & { close(): Promise<void> };
 
 export interface Prepared extends PeerAccess {
   /** SQLite's WASM module, which loads during the next stages. */
@@ -145,6 +154,8 @@ export interface Built {
 
 export interface Forming {
   readonly search: Pick<ClusterSearch, "hasCopy">;
+  /** Null unless this node is a guest. */
+  readonly outbox: Outbox | null;
   /** Settles once a new node has downloaded the backup that it restores, or needs none. The search begins then. */
   readonly download: ReturnType<Backups["prepare"]>;
   /** Settles once the node has joined its cluster or failed to. */

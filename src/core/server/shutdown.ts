@@ -63,6 +63,7 @@ export async function drainAndStop(base: NodeBase, { grace, clusterFault }: Stop
   // Transactions that began in the meantime may have lost their clients, and would block the queue's writes.
   await built?.services.local.transactions.end(lateWriterMsMax);
   await queue.close(grace.queueMs);
+  await base.stages.forming?.outbox?.close();
   if (clusterFault === null && built?.host.isOpen === true) {
     [fault] = await Promise.all([base.backups.finishShipping(), base.webhook.finish()]);
     const left = await built.services.leave.leave();
@@ -91,6 +92,7 @@ export async function drainForRestart(base: NodeBase, host: NodeHost, sinceMs: n
   await base.service.stopping();
   await base.stages.listening?.closeClients({ graceMs: requestsMs, noticeMs });
   await base.queue.close(Math.max(0, sinceMs + queueMs - clock.monotonicMs()));
+  await base.stages.forming?.outbox?.close();
   while (host.requestsInFlight > 0 && clock.monotonicMs() < sinceMs + requestsMs) await delay(timers, requestsPollMs);
   await host.stop();
 }

@@ -46,6 +46,7 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
     },
     // Open connections outlive a failure for a moment, and must not reach secured data meanwhile.
     () => (missingKey.fatalError === null ? (stages.built?.services ?? null) : null),
+    () => stages.forming?.outbox ?? null,
   );
   return {
     ...parts,

@@ -11,9 +11,10 @@ const restorePollMs = 50;
 const lostCopyMsMax = 10_000;
 
 /** Begins to form or join the cluster, or to follow the hub. Returns null if the node has begun to end. */
-export function form(base: NodeBase, prepared: Prepared, opened: Opened, { host, services }: Built): Forming | null {
+export function form(base: NodeBase, prepared: Prepared, opened: Opened, built: Built): Forming | null {
   const { life } = base;
-  const search = prepared.followHub?.(host, opened.identity) ?? services.formation;
+  const { host, services } = built;
+  const { search = services.formation, outbox = null } = prepared.followHub?.(built, opened.identity) ?? {};
   // On Bun, loading SQLite later would have to wait while a client's long read is being optimized.
   if (services.tokens !== null) void host.shortReads.load(true);
   else if (!host.cluster.isGuest) failOnTokens(base, host);
@@ -24,7 +25,7 @@ export function form(base: NodeBase, prepared: Prepared, opened: Opened, { host,
   const outcome: Forming["outcome"] = download.then((end) =>
     end.ok ? search.run() : { type: "failed", reason: end.error },
   );
-  return { search, download, outcome };
+  return { search, outbox, download, outcome };
 }
 
 function failOnTokens({ missingKey, life }: NodeBase, host: NodeHost): void {

@@ -4,6 +4,7 @@ import { createJoinAddresses } from "../cluster/discovery/mod.ts";
 import { apiUrlOf } from "../cluster/host/mod.ts";
 import type { HubConfig } from "../config/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
+import { GuestOutbox } from "./guest-outbox.ts";
 import { isMarkedSecured } from "./missing-key.ts";
 import type { NodeBase, PeerAccess, Prepared } from "./node-stages.ts";
 import { exposureWarning, type PeerSecurity, securePeers } from "./peer-security.ts";
@@ -90,8 +91,9 @@ async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Pro
   const access = readHubAccess(ports.files, hub);
   if (!access.ok) return access;
   const network = new HubNetwork();
-  const followHub: PeerAccess["followHub"] = (host, { ownerId }) =>
-    new HubFollower(host, {
+  const followHub: PeerAccess["followHub"] = (built, { ownerId }) => {
+    const { host } = built;
+    const search = new HubFollower(host, {
       hub,
       access: access.value,
       ownerId,
@@ -102,5 +104,7 @@ async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Pro
       stopping: life.stopping,
       failed: life.breakOff,
     });
+    return { search, outbox: new GuestOutbox(base, built, network, hasher) };
+  };
   return done({ network, keys: null, followHub });
 }

@@ -49,6 +49,7 @@ const options = record<StatementOptions>({
   tableRules: rare(),
   idempotencyKey: rare(),
   parts: rare(),
+  outbox: rare(),
 });
 
 const entryFrames = record<EntryFrames>({

@@ -52,6 +52,7 @@ const options = shape<Requests["options"][number]>({
   tableRules: nothing,
   idempotencyKey: nothing,
   parts: nothing,
+  outbox: nothing,
 });
 const frames = shape<EngineMessage<"executed">["frames"][number]>({
   index: scalar,

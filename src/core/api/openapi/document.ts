@@ -36,7 +36,7 @@ const meanings: Readonly<Record<string, string>> = {
   400: "The request is invalid.",
   401: "The credentials are missing or wrong, or lack a permission.",
   403: "The request came from a foreign web page.",
-  404: "The database, lease, token, file or feature does not exist.",
+  404: "The database, lease, token, write, file or feature does not exist.",
   408: "The request timed out.",
   409: "A conflict: the transaction has ended, `seq` is wrong, the name is taken, or the database is full.",
   422: "The idempotency key was used for another request.",

@@ -57,6 +57,18 @@ const consoleFile = { ...html, ...file("*/*") };
 const named = json("DatabaseName", { name: "acme" });
 const lease = jsonOf(object({ id: integer, ttl_ms: integer }));
 const ofLease: Details = { takes: ["id", "db", "timeout"], also: { 409: text } };
+const outboxStatus = jsonOf(
+  object({
+    pending: integer,
+    bytes: integer,
+    problem: nullable(string),
+    rejected_count: integer,
+    rejected: listOf(object({ id: string, error: string, body: string }, { db: string })),
+    next: nullable(string),
+  }),
+);
+const writeCount = jsonOf(object({ count: integer }));
+const ofOutbox = (...takes: readonly ParameterKey[]): Details => ({ takes, also: { 404: text, 501: text } });
 
 const toLeader = ["timeout", "redirect"] as const;
 const reading = ["level", "freshness", "freshness_strict", ...toLeader, "pretty"] as const;
@@ -166,6 +178,35 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     }),
     "POST /db/leases/*": op("renewLease", "Renew a lease", lease, ofLease),
     "DELETE /db/leases/*": op("releaseLease", "End a lease now", lease, ofLease),
+  },
+  outbox: {
+    "POST /outbox": op(
+      "addToOutbox",
+      "Store a write on a guest, for the hub to run later",
+      jsonOf(object({ id: string })),
+      {
+        note: "The statements are one transaction, which the hub applies once or rejects.",
+        ...ofOutbox("db"),
+        body: writes,
+      },
+    ),
+    "GET /outbox": op(
+      "getOutbox",
+      "Count the pending writes, and list the rejected ones",
+      outboxStatus,
+      ofOutbox("after.outbox", "limit.outbox", "pretty"),
+    ),
+    "POST /outbox/flush": op(
+      "flushOutbox",
+      "Wait until the hub has run the pending writes",
+      outboxStatus,
+      ofOutbox("timeout.outbox", "pretty"),
+    ),
+    "POST /outbox/rejected": op("resendAllRejected", "Send all rejected writes again", writeCount, ofOutbox()),
+    "DELETE /outbox/rejected": op("forgetAllRejected", "Forget all rejected writes", writeCount, ofOutbox()),
+    "POST /outbox/rejected/*": op("resendRejected", "Send a rejected write again", writeCount, ofOutbox("id.outbox")),
+    "DELETE /outbox/rejected/*": op("forgetRejected", "Forget a rejected write", writeCount, ofOutbox("id.outbox")),
+    "DELETE /outbox/held": op("rejectHeld", "Reject the writes whose database the hub lacks", writeCount, ofOutbox()),
   },
   files: {
     "POST /db/import": op("importFile", "Store a CSV, TSV, NDJSON or Excel file in a table", json("Import"), {

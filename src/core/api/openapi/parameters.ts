@@ -116,6 +116,14 @@ export const parameters = {
   id: inPath(upTo(Number.MAX_SAFE_INTEGER), "The lease's ID."),
   "wait.lease": duration("Waits this long for the name to become free; at most 1 min."),
 
+  "id.outbox": inPath({ ...string, minLength: 1 }, "An `id` from `GET /outbox`."),
+  "after.outbox": query(
+    { ...string, pattern: "^\\d{1,10}-\\d{1,10}-[\\da-f]{8}$" },
+    "The `next` of the previous page.",
+  ),
+  "limit.outbox": query(upTo(1_000), "The length of a page of rejected writes; 100 by default."),
+  "timeout.outbox": duration("Waits this long; 30 s by default, and at most 1 h."),
+
   token: inPath({ ...string, pattern: "^\\w[\\w.@-]{0,63}$", examples: ["shop"] }, "The token's name, not its secret."),
   "db.tokens": query(databaseName, "Only the tokens that are bound to this database."),
   "after.tokens": query(string, "The `next` of the previous page."),

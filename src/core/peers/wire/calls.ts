@@ -5,6 +5,7 @@ import type { SnapshotShape } from "../../storage/files/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
 import type { GuestPosition, HubUpdate } from "./guest-messages.ts";
+import type { OutboxCounts, OutboxDelivery } from "./outbox-messages.ts";
 import type { ReasonCode } from "./reasons.ts";
 
 /** Address of a node for other nodes. */
@@ -171,6 +172,8 @@ export interface CallArguments {
   readonly restricted: CallArguments["statements"];
   /** The same for queued writes, whose credentials are in the body (`encodeQueued`). Nodes up to 0.6.0 do not know this call. */
   readonly queued: CallArguments["statements"];
+  /** The same for a batch from a guest's outbox (`StatementOptions.outbox`). Nodes up to 0.7.0 do not know this call. */
+  readonly outbox: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {
     readonly format: "binary" | "delete" | "sql" | "sql-rowids";
@@ -204,6 +207,10 @@ export interface CallArguments {
   readonly rows: { readonly after: RowPosition; readonly bytesMax: number };
   /** Asks for what comes after a guest's copy. Only guests make this call. */
   readonly follow: GuestPosition;
+  /** The body is a batch of writes, and the reply's body an `OutboxAnswer`. Only guests make this call, which nodes up to 0.7.0 do not know. */
+  readonly "outbox-send": OutboxDelivery;
+  /** Tells the hub what to show about the caller's outbox. The same nodes make and know this call. */
+  readonly "outbox-counts": OutboxCounts;
 }
 
 export type CallName = keyof CallArguments;
@@ -237,6 +244,7 @@ export interface CallValues {
   readonly once: StatementsValue;
   readonly restricted: StatementsValue;
   readonly queued: StatementsValue;
+  readonly outbox: StatementsValue;
   readonly import: StatementsValue;
   readonly backup: Nothing;
   readonly dump: Nothing;
@@ -251,6 +259,8 @@ export interface CallValues {
   readonly "image-ask": Nothing;
   readonly rows: RowsValue;
   readonly follow: HubUpdate;
+  readonly "outbox-send": StatementsValue;
+  readonly "outbox-counts": Nothing;
 }
 
 /** Reason why a call had no effect. */
@@ -266,4 +276,12 @@ export type CallError =
   | { readonly type: "unsupported" };
 
 /** The calls that forward a client's statements. */
-export type StatementsCallName = "statements" | "pipeline" | "databases" | "once" | "import" | "restricted" | "queued";
+export type StatementsCallName =
+  | "statements"
+  | "pipeline"
+  | "databases"
+  | "once"
+  | "import"
+  | "restricted"
+  | "queued"
+  | "outbox";

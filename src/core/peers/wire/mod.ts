@@ -68,6 +68,7 @@ export {
   releaseIn,
 } from "./hello.ts";
 export { type DecodedMessage, decodeMessage, encodeMessage } from "./message-codec.ts";
+export type { OutboxCounts, OutboxDelivery, OutboxTarget } from "./outbox-messages.ts";
 export { isPlainHead } from "./plain-head.ts";
 export { decodeProgressReport, encodeProgressReport, type ProgressReport } from "./progress-report.ts";
 export {

@@ -2,7 +2,7 @@ import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { type LocalOperations, localSql } from "../../requests/local/mod.ts";
 import { internalOptions } from "../../service/mod.ts";
-import { listedIdentity, listQuery } from "../../sql/request/mod.ts";
+import { listedIdentity, listQuery, nameQuery } from "../../sql/request/mod.ts";
 
 /** A node that can't reach the leader falls back to its own copy after this time. */
 const askMsMax = 1_000;
@@ -39,6 +39,14 @@ export class DatabaseIdentities {
     if (!rows.ok) return undefined;
     const [row] = rows.value;
     return row === undefined ? null : listedIdentity(row);
+  }
+
+  /** Returns the name that a database has in this node's catalog, given one that it once had. Undefined if it has none, or the read failed. */
+  async nameHere({ name, identity }: { name: string; identity: DatabaseIdentity }): Promise<string | undefined> {
+    if ((await this.findHere(name, "none")) === identity) return name;
+    const rows = await localSql(this.#local).query([nameQuery(identity)], internalOptions("none"));
+    const [found] = (rows.ok && rows.value[0]) || [];
+    return typeof found === "string" ? found : undefined;
   }
 
   #begin(name: string): Found {

@@ -89,6 +89,7 @@ const needs: Needs = {
   import: forStatements,
   restricted: forStatements,
   queued: () => [],
+  outbox: forStatements,
   backup: () => ["backup"],
   dump: () => ["backup"],
   load: () => ["load"],
@@ -102,6 +103,8 @@ const needs: Needs = {
   "image-ask": () => [],
   rows: () => [],
   follow: () => [],
+  "outbox-send": () => [],
+  "outbox-counts": () => [],
 };
 
 function forStatements({ endpoint }: CallArguments["statements"]): readonly Permission[] {
@@ -127,7 +130,14 @@ function databaseOf(args: CallArguments[CallName]): string | null {
 }
 
 /** The calls that a token with table rules may make. A follower that checks no permissions forwards its statements like any others. */
-const keepingTableRules: ReadonlySet<CallName> = new Set(["restricted", "statements", "pipeline", "databases", "once"]);
+const keepingTableRules: ReadonlySet<CallName> = new Set([
+  "restricted",
+  "statements",
+  "pipeline",
+  "databases",
+  "once",
+  "outbox",
+]);
 
 const keepsTableRules = (name: CallName, args: CallArguments[CallName]): boolean =>
   keepingTableRules.has(name) && "endpoint" in args && ["query", "execute", "request"].includes(args.endpoint);
@@ -257,6 +267,7 @@ export class PeerService {
       databases: statements,
       once: statements,
       import: statements,
+      outbox: statements,
       backup: (call) => this.#backup(call),
       dump: (call) => this.#backup(call),
       load: (call) => this.#load(call),
@@ -264,7 +275,9 @@ export class PeerService {
       stepdown: (call) => this.#stepdown(call),
       join: (call) => this.#join(call),
       notify: (call) => this.#notify(call),
-      follow: async () => failed({ type: "unsupported" }),
+      follow: onlyForGuests,
+      "outbox-send": onlyForGuests,
+      "outbox-counts": onlyForGuests,
       ...options.images,
     };
   }
@@ -563,6 +576,7 @@ const needsNoStore: ReadonlySet<CallName> = new Set<CallName>(["node-meta", "abi
 type Failed = { readonly type: "failed"; readonly error: CallError };
 
 const failed = (error: CallError): Failed => ({ type: "failed", error });
+const onlyForGuests = async (): Promise<Failed> => failed({ type: "unsupported" });
 /** The caller retries `not-open`, on the next leader if this one is stopping. */
 const uncheckedReply = (reason: Unchecked): Failed =>
   failed(reason === "unavailable" ? { type: "not-open" } : { type: "refused", message: uncheckedTexts[reason] });

@@ -68,7 +68,7 @@ export class StatementRunner {
 
   /** True if a statement of the last `runWrite` has failed because of a limit or a shortage. */
   get hasTransientError(): boolean {
-    return this.#last.hasTransientError;
+    return this.#last.transientError !== null;
   }
 
   /** Like `mayHaveChanged`, but false after transient errors that have undone everything. Only valid for a request that ran alone. */

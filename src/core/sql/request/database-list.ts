@@ -37,6 +37,10 @@ export function listQuery(range: ListRange): string {
 /** Selects the names of the databases that may have leases. Searching the text is faster than parsing a million settings. */
 export const markedQuery = `SELECT name FROM sqlite_databases WHERE instr(settings, '"leases":true') AND +name NOT NULL`;
 
+/** Selects the name of the database with this identity. It scans the whole catalog. */
+export const nameQuery = (identity: DatabaseIdentity): string =>
+  `SELECT name FROM sqlite_databases WHERE +name NOT NULL AND json_valid(settings) AND settings ->> 'identity' = ${identity}`;
+
 /** Whether the query's error just means that there are no named databases. The tables are created with the first one. */
 export const isListMissing = (error: string): boolean => error.startsWith("no such table: sqlite_");
 

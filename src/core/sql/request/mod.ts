@@ -34,6 +34,7 @@ export {
   listedIdentity,
   listQuery,
   markedQuery,
+  nameQuery,
   pgnoBits,
 } from "./database-list.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
@@ -64,6 +65,21 @@ export {
   parseLeaseTerms,
 } from "./lease-request.ts";
 export { type OptimizedDatabase, optimizedBytesMin, refreshStatistics } from "./optimization.ts";
+export {
+  advanceMark,
+  decodeOutboxAnswer,
+  decodeRejections,
+  encodeOutboxAnswer,
+  encodeRejections,
+  noMark,
+  type Obstacle,
+  type OutboxAnswer,
+  type OutboxMark,
+  type OutboxRun,
+  outboxLimits,
+  type Rejection,
+  settleLastTry,
+} from "./outbox-mark.ts";
 export {
   type ClientCommand,
   databaseCommandError,

@@ -65,6 +65,8 @@ export interface BatchPart {
   readonly statements: Statements;
   /** The error of a request that can't run; null if it can. */
   readonly fault: string | null;
+  /** True if `fault` is a crash or an abort of SQLite in an earlier run. */
+  readonly hasCrashed?: boolean;
 }
 
 /** One SQL statement of a client. Names of its parameters may have their prefix character. */

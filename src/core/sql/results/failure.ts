@@ -29,6 +29,7 @@ export const failureKinds = {
   NO_SUCH_DATABASE: { status: 404, effect: "none" },
   NO_SUCH_LEASE: { status: 404, effect: "none" },
   NO_SUCH_TOKEN: { status: 404, effect: "none" },
+  NO_SUCH_WRITE: { status: 404, effect: "none" },
   CONFLICT: { status: 409, effect: "none", libsqlCode: "INVALID_REQUEST" },
   ANSWER_LOST: { status: 409, effect: "applied" },
   ANSWER_TOO_LONG: { status: 409, effect: "applied" },

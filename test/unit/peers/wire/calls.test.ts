@@ -90,6 +90,26 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     write: null,
   },
   queued: { endpoint: "execute", format: "batch", requestOptions, write: null },
+  outbox: {
+    endpoint: "execute",
+    format: "batch",
+    requestOptions: {
+      ...requestOptions,
+      options: {
+        ...requestOptions.options,
+        outbox: { file: "a".repeat(32), account: "0".repeat(32), after: 2 ** 32 - 1, isLastTry: true },
+      },
+    },
+    write: null,
+  },
+  "outbox-send": {
+    fileSecret: "f".repeat(32),
+    after: 7,
+    isLastTry: false,
+    isCompressed: true,
+    target: { type: "named", name: "acme", identity: databaseIdentity(-(2 ** 47)) },
+  },
+  "outbox-counts": { pending: 100_000, rejected: 0 },
   restricted: { endpoint: "execute", format: "batch", requestOptions, write: null },
   once: {
     endpoint: "request",
@@ -171,6 +191,9 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
     { type: "text", status: 503, code: "UNAVAILABLE", message: "no", served: false },
     { type: "error", code: "FAILED", message: "why" },
   ],
+  outbox: [{ type: "json", served: true, statements: 9 }],
+  "outbox-send": [{ type: "json", served: true, statements: 9, isReplayed: false, index: logIndex(4) }],
+  "outbox-counts": [{}],
   pipeline: [{ type: "json", served: false, statements: 0 }],
   databases: [
     { type: "text", status: 404, code: "NO_SUCH_DATABASE", message: "no", served: false },
@@ -264,7 +287,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(35);
+  expect(names.length).toBe(38);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

@@ -20,7 +20,11 @@ function callOf(baton: string): StatementCall {
 }
 
 test('a node that is still starting rejects a malformed Hrana baton with 400, but reports "not open" for a valid one', async () => {
-  const service = new ClientService({} as StatusSources, () => null);
+  const service = new ClientService(
+    {} as StatusSources,
+    () => null,
+    () => null,
+  );
   const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
   expect(await service.submit(callOf("nonsense"), caller)).toMatchObject({ status: 400, message: "unknown baton" });
   // The transaction may be committed: the client repeats its COMMIT because it got no response.

@@ -1,0 +1,211 @@
+import { type LogIndex, messageOf } from "../../base/mod.ts";
+import type { OutboxTarget } from "../../peers/wire/mod.ts";
+import type { Clock, Compression } from "../../ports/mod.ts";
+import { joinBatch, type OutboxAnswer, outboxLimits, type Rejection } from "../../sql/request/mod.ts";
+import type { Conditions, HubRoute } from "../guest/mod.ts";
+import type { Source } from "./file-names.ts";
+import { deliver } from "./hub-calls.ts";
+import { type BatchEnd, flowingLane, isLastTry, type LaneState, nextLaneState } from "./lane-state.ts";
+import { damagedError, type OutboxStore } from "./outbox-store.ts";
+import type { Entry } from "./records.ts";
+import type { StoreKeeper } from "./store-keeper.ts";
+
+const reopenMs = 10_000;
+const heldError =
+  "the hub no longer has this write's database, or the token is for another; if the write was sent before that, it may have been applied";
+
+/** The guest's connection, as an outbox needs it. */
+export interface OutboxLink {
+  /** Null between connections. */
+  route(): HubRoute | null;
+  /** Why the guest gets no updates, or null. */
+  problem(): string | null;
+  /** Returns the target with the name that its database has now. */
+  locate(target: OutboxTarget): Promise<OutboxTarget>;
+}
+
+export interface SenderOptions {
+  readonly keeper: StoreKeeper;
+  readonly link: OutboxLink;
+  /** Checked after each operation of the store. */
+  readonly conditions: Conditions;
+  readonly ports: { readonly clock: Clock; readonly compression: Compression };
+  readonly stopping: AbortSignal;
+  log(text: string): void;
+}
+
+interface Lane {
+  state: LaneState;
+  /** Monotonic time. */
+  dueMs: number;
+}
+
+interface Batch {
+  readonly source: Source;
+  readonly after: number;
+  readonly entries: readonly Entry[];
+  /** True if it has all pending writes of its lane. */
+  readonly isLast: boolean;
+}
+
+/** Sends one batch at a time, from each lane in turn, and retries for as long as it takes. `outbox-mark.ts` explains why that is safe. */
+export class OutboxSender {
+  readonly #options: SenderOptions;
+  readonly #lanes = new Map<string, Lane>();
+  /** The end of the last turn. Giving up held writes takes a turn too, so that none of them is on its way. */
+  #turn: Promise<unknown> = Promise.resolve();
+  #storeProblem: string | null = null;
+  /** The index in the last answer, which is valid only on its route. */
+  #written: { readonly route: HubRoute; readonly index: LogIndex } | null = null;
+
+  constructor(options: SenderOptions) {
+    this.#options = options;
+  }
+
+  /** Why some pending writes wait, or null. */
+  get problem(): string | null {
+    const { keeper, link } = this.#options;
+    const names = [...(keeper.current?.lanes.keys() ?? [])];
+    if (names.length === 0) return null;
+    const problems = names.map((name) => this.#lanes.get(name)?.state.problem ?? null);
+    return problems.find((problem) => problem !== null) ?? link.problem();
+  }
+
+  async run(): Promise<void> {
+    const { keeper, conditions, ports, stopping } = this.#options;
+    while (!stopping.aborted) {
+      if (keeper.current === null) await this.#open();
+      const [name, lane] = this.#nextLane() ?? [];
+      const waitMs = lane === undefined ? reopenMs : lane.dueMs - ports.clock.monotonicMs();
+      if (name !== undefined && lane !== undefined && waitMs <= 0) await this.#inTurn(() => this.#advance(name, lane));
+      else await conditions.until(() => stopping.aborted || this.#isDue(), waitMs);
+    }
+  }
+
+  /** Ends the pauses after failures, but not those that give an overloaded hub time. */
+  retryNow(): void {
+    for (const lane of this.#lanes.values()) if (lane.state.suspectCount === 0) lane.dueMs = 0;
+    this.#options.conditions.check();
+  }
+
+  /** Resolves when the copy shows the writes that have been applied, or after a short while. */
+  async awaitCopy(): Promise<void> {
+    const written = this.#written;
+    if (written !== null && written.route === this.#options.link.route()) await written.route.awaitCopy(written.index);
+  }
+
+  /** Turns the writes of all held lanes into rejected ones. Returns their number. */
+  rejectHeld(): Promise<number> {
+    const rejectAll = async (store: OutboxStore): Promise<number> => {
+      const held = [...store.lanes].flatMap(([name, files]) => (this.#lanes.get(name)?.state.isHeld ? files : []));
+      let count = 0;
+      for (const file of held) {
+        const rejections = Array.from({ length: file.pendingCount }, (_, nth) => ({
+          position: file.settledCount + nth,
+          error: heldError,
+        }));
+        count += (await store.settle(file, file.count, rejections)).length;
+      }
+      return count;
+    };
+    return this.#inTurn(() => this.#options.keeper.run(rejectAll));
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(work);
+    this.#turn = result.catch(() => undefined);
+    return result;
+  }
+
+  async #open(): Promise<void> {
+    const problem = await this.#options.keeper.run(() => null).catch(messageOf);
+    if (problem !== null && problem !== this.#storeProblem) this.#options.log(problem);
+    this.#storeProblem = problem;
+  }
+
+  #isDue(): boolean {
+    const [, lane] = this.#nextLane() ?? [];
+    return lane !== undefined && lane.dueMs <= this.#options.ports.clock.monotonicMs();
+  }
+
+  /** Returns the lane with pending writes that is due first. */
+  #nextLane(): readonly [string, Lane] | null {
+    const pending = this.#options.keeper.current?.lanes;
+    if (pending === undefined) return null;
+    for (const name of this.#lanes.keys()) if (!pending.has(name)) this.#lanes.delete(name);
+    let first: readonly [string, Lane] | null = null;
+    for (const name of pending.keys()) {
+      const lane = this.#lanes.get(name) ?? { state: flowingLane, dueMs: 0 };
+      this.#lanes.set(name, lane);
+      if (first === null || lane.dueMs < first[1].dueMs) first = [name, lane];
+    }
+    return first;
+  }
+
+  async #advance(name: string, lane: Lane): Promise<void> {
+    const { ports, link, stopping, log } = this.#options;
+    const end = await this.#send(name, lane.state).catch(
+      (error): BatchEnd => ({ type: "failed", reason: `the outbox can't use its disk: ${messageOf(error)}` }),
+    );
+    const state = nextLaneState(lane.state, end);
+    // The guest logs the problems of its link itself.
+    const isNews = state.problem !== null && state.problem !== lane.state.problem && link.problem() === null;
+    if (isNews && !stopping.aborted) log(`writes have to wait: ${state.problem}`);
+    lane.state = state;
+    lane.dueMs = ports.clock.monotonicMs() + state.pauseMs;
+  }
+
+  async #send(name: string, state: LaneState): Promise<BatchEnd> {
+    const { keeper, link, ports } = this.#options;
+    const route = link.route();
+    if (route === null) return { type: "failed", reason: link.problem() ?? "this guest is not connected to its hub" };
+    const batch = await keeper.run((store) => readBatch(store, name, state.batchBytesMax));
+    if (batch === null) return { type: "answered", hasAdvanced: true, obstacle: null };
+    const { source, after, entries } = batch;
+    const target = await link.locate(source.target);
+    // A damaged write keeps its position as an empty one, which runs nothing.
+    const body = joinBatch(entries.map((entry) => (entry.state === "damaged" ? new Uint8Array(0) : entry.body)));
+    const place = { fileSecret: source.secret, after, target, isLastTry: isLastTry(state) };
+    const delivery = await deliver(route, ports.compression, place, body);
+    if (delivery.type !== "answered") return delivery;
+
+    const { answer, index } = delivery;
+    const hasAdvanced = answer.through > after;
+    if (index !== undefined) this.#written = { route, index };
+    // Once nothing is pending, an application expects to see its writes. A backlog drains faster without that wait.
+    if (batch.isLast && answer.through >= after + entries.length) await this.awaitCopy();
+    if (hasAdvanced) this.#report(batch, answer, await keeper.run((store) => settle(store, batch, answer)));
+    return { type: "answered", hasAdvanced, obstacle: answer.obstacle };
+  }
+
+  #report({ after }: Batch, { lostCount, knownFrom }: OutboxAnswer, rejections: readonly Rejection[]): void {
+    const { log } = this.#options;
+    const [first] = rejections;
+    if (lostCount > 0) log(`the hub was restored, and may lack ${lostCount} writes that it had confirmed`);
+    if (knownFrom > after)
+      log(
+        `a clone or an earlier state of this device has sent ${knownFrom - after} writes, and has any that were rejected`,
+      );
+    if (first !== undefined) log(`${rejections.length} writes were rejected, the first with: ${first.error}`);
+  }
+}
+
+/** Returns null if the lane has no pending writes. */
+async function readBatch(store: OutboxStore, lane: string, bytesMax: number): Promise<Batch | null> {
+  const [file, ...later] = store.lanes.get(lane) ?? [];
+  if (file === undefined) return null;
+  const after = file.settledCount;
+  const entries = await file.read(
+    ({ position, end }) => position === after || (position < after + outboxLimits.batchWritesMax && end <= bytesMax),
+  );
+  return { source: file.source, after, entries, isLast: later.length === 0 && entries.length === file.pendingCount };
+}
+
+/** The mark decides. It may be beyond the batch, after a lost answer or if a clone is ahead. Returns the rejections that were kept. */
+async function settle(store: OutboxStore, batch: Batch, answer: OutboxAnswer): Promise<readonly Rejection[]> {
+  const file = store.fileOf(batch.source);
+  const damaged = batch.entries.flatMap(({ state, position }) =>
+    state === "damaged" ? { position, error: damagedError } : [],
+  );
+  return file === null ? [] : store.settle(file, answer.through, [...answer.rejections, ...damaged]);
+}

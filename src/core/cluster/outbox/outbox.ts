@@ -1,0 +1,249 @@
+import { friendlySize, type Hasher, logPhrase, messageOf, type Outcome } from "../../base/mod.ts";
+import type { OutboxTarget } from "../../peers/wire/mod.ts";
+import type { AsyncFiles, Logger, RuntimePorts } from "../../ports/mod.ts";
+import type { OutboxCall, OutboxReply, OutboxStatus, RejectedRow } from "../../service/mod.ts";
+import { refusal, type TextReply, textReply, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
+import { Conditions } from "../guest/mod.ts";
+import { reportCounts } from "./count-reporter.ts";
+import { placeOf, type WritePlace } from "./file-names.ts";
+import { NothingWritten, OutboxDisk } from "./outbox-disk.ts";
+import { type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
+import type { OutboxStore } from "./outbox-store.ts";
+import type { RejectedWrite } from "./rejected-writes.ts";
+import { StoreKeeper } from "./store-keeper.ts";
+import { checkWrite } from "./write-check.ts";
+
+const outboxBytesMax = 256 * 1024 * 1024;
+/** A page of rejected writes ends once its bodies have this size. */
+const pageBytesMax = 4 * 1024 * 1024;
+const firstPlace: WritePlace = { number: 0, position: 0 };
+
+export interface OutboxOptions {
+  readonly dir: string;
+  /** Its calls must not block the main thread. */
+  readonly files: AsyncFiles;
+  readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "compression">;
+  readonly hasher: Hasher;
+  readonly link: OutboxLink;
+  readonly log: Logger;
+  /** Ends the sending. Writes can be added until `close`. */
+  readonly stopping: AbortSignal;
+  /** Overrides the limit of 256 MiB, for tests. */
+  readonly bytesMax?: number;
+  /** Returns the database that a client means by this name, or by none. */
+  targetOf(database: string | undefined): Promise<Outcome<OutboxTarget, TextReply>>;
+  /** Gets an unexpected exception. */
+  failed(error: unknown): void;
+}
+
+/** A write that waits for its sync. */
+interface Arrival {
+  readonly database: string | undefined;
+  readonly body: Uint8Array;
+  resolve(reply: OutboxReply): void;
+}
+
+const decoder = new TextDecoder();
+
+/** Stores a guest's writes on its own disk, and has the hub run each of them once and in order. */
+export class Outbox {
+  readonly #options: OutboxOptions;
+  readonly #conditions: Conditions;
+  readonly #keeper: StoreKeeper;
+  readonly #sender: OutboxSender;
+  /** The writes that arrive during one sync share the next. */
+  #arrivals: Arrival[] = [];
+
+  /** Begins to send what earlier processes have left. */
+  constructor(options: OutboxOptions) {
+    const { dir, files, ports, hasher, link, stopping, failed } = options;
+    const log = (text: string): void => options.log.log("outbox", logPhrase(text));
+    const conditions = new Conditions(ports.timers);
+    const disk = new OutboxDisk(files, dir, hasher);
+    const keeper = new StoreKeeper({ disk, entropy: ports.entropy, log, changed: conditions.check });
+    const parts: SenderOptions = { keeper, link, conditions, ports, stopping, log };
+    this.#options = options;
+    this.#conditions = conditions;
+    this.#keeper = keeper;
+    this.#sender = new OutboxSender(parts);
+    stopping.addEventListener("abort", conditions.check);
+    this.#sender.run().catch(failed);
+    reportCounts(parts, ports.timers).catch(failed);
+  }
+
+  /** Call when the guest has connected, or the hub has another leader. */
+  linkChanged(): void {
+    this.#sender.retryNow();
+  }
+
+  serve(call: OutboxCall): Promise<OutboxReply> {
+    return this.#serve(call).catch(replyToError);
+  }
+
+  /** Resolves when all writes that have arrived are stored. */
+  close(): Promise<void> {
+    return this.#keeper.close();
+  }
+
+  async #serve(call: OutboxCall): Promise<OutboxReply> {
+    switch (call.type) {
+      case "add":
+        return checkWrite(call.body) ?? this.#add(call.database, call.body);
+      case "status":
+        return this.#status(call.after, call.limit);
+      case "flush":
+        return this.#flush(call.timeoutMs, call.limit);
+      case "forget":
+        return countReply(await this.#keeper.run((store) => store.forget(call.id)), call.id);
+      case "resend":
+        return this.#keeper.run((store) => this.#resend(store, call.id));
+      case "reject-held":
+        return countReply(await this.#sender.rejectHeld(), null);
+    }
+  }
+
+  #add(database: string | undefined, body: Uint8Array): Promise<OutboxReply> {
+    return new Promise((resolve) => {
+      const arrivals = this.#arrivals;
+      if (arrivals.push({ database, body, resolve }) > 1) return;
+      const storeAll = (store: OutboxStore): Promise<void> => {
+        this.#arrivals = [];
+        return this.#store(store, arrivals);
+      };
+      this.#keeper.run(storeAll).catch((error) => {
+        if (this.#arrivals === arrivals) this.#arrivals = [];
+        for (const arrival of arrivals) arrival.resolve(replyToError(error));
+      });
+    });
+  }
+
+  async #store(store: OutboxStore, arrivals: readonly Arrival[]): Promise<void> {
+    const { bytesMax = outboxBytesMax } = this.#options;
+    const full = unavailable(
+      `the outbox is full, with ${friendlySize(bytesMax)} of writes: wait until the hub has run some, or forget the rejected ones`,
+    );
+    for (const [database, writes] of Map.groupBy(arrivals, (arrival) => arrival.database)) {
+      const target = await this.#options.targetOf(database);
+      let left = writes;
+      while (target.ok && left.length > 0) {
+        const fitting = within(left, bytesMax - store.bytes);
+        if (fitting.length === 0) break;
+        const ids = await store.add(
+          target.value,
+          fitting.map(({ body }) => ({ note: "", body })),
+        );
+        for (const [nth, id] of ids.entries()) left[nth]?.resolve({ type: "done", value: { id } });
+        left = left.slice(ids.length);
+      }
+      for (const { resolve } of left) resolve(target.ok ? full : target.error);
+    }
+  }
+
+  async #status(after: string | null, limit: number): Promise<OutboxReply> {
+    const place = after === null ? null : placeOf(after);
+    if (after !== null && place === null) return refusal("INVALID_REQUEST", "expected the ID of a write in after");
+    const from = place === null ? firstPlace : { ...place, position: place.position + 1 };
+    return this.#keeper.run(async (store): Promise<OutboxReply> => {
+      const { writes, hasMore } = await pageOf(store.rejectedFrom(from), limit);
+      const status: OutboxStatus = {
+        pending: store.counts.pending,
+        bytes: store.bytes,
+        problem: this.#sender.problem,
+        rejected_count: store.counts.rejected,
+        rejected: writes.map(rowOf),
+        next: hasMore ? (writes.at(-1)?.id ?? null) : null,
+      };
+      return { type: "done", value: status };
+    });
+  }
+
+  /** Waits for the writes that were added before this call. */
+  async #flush(timeoutMs: number, limit: number): Promise<OutboxReply> {
+    const { stopping } = this.#options;
+    const keeper = this.#keeper;
+    const ends = await keeper.run((store) =>
+      [...store.lanes.values()].flatMap((files) => files.slice(-1).map(({ source, count }) => ({ source, count }))),
+    );
+    const isSettled = (): boolean =>
+      keeper.current !== null &&
+      ends.every(({ source, count }) => (keeper.current?.fileOf(source)?.settledCount ?? count) >= count);
+    this.#sender.retryNow();
+    await this.#conditions.until(() => stopping.aborted || isSettled(), timeoutMs);
+    if (!isSettled()) {
+      const problem = stopping.aborted ? "the node is stopping" : (this.#sender.problem ?? "they are still being sent");
+      return unavailable(`some writes are still pending, and stay in the outbox: ${problem}`);
+    }
+    await this.#sender.awaitCopy();
+    return this.#status(null, limit);
+  }
+
+  /** Each write goes to the database that its name means now, or to the device's own. */
+  async #resend(store: OutboxStore, id: string | null): Promise<OutboxReply> {
+    const from = id === null ? firstPlace : placeOf(id);
+    if (from === null) return countReply(0, id);
+    let count = 0;
+    for await (const all of store.rejectedFrom(from)) {
+      const writes = id === null ? all : all.filter((write) => write.id === id);
+      const [first] = writes;
+      if (first !== undefined) {
+        const target = await this.#targetAgain(first.source.target);
+        if (!target.ok) return count === 0 ? target.error : afterSome(count, target.error);
+        count += (await store.resend(target.value, writes)).length;
+      }
+      if (id !== null) break;
+    }
+    return countReply(count, id);
+  }
+
+  async #targetAgain(target: OutboxTarget): Promise<Outcome<OutboxTarget, TextReply>> {
+    const located = await this.#options.link.locate(target);
+    return this.#options.targetOf(located.type === "named" ? located.name : undefined);
+  }
+}
+
+/** Returns the first arrivals, as far as they fit. */
+function within(arrivals: readonly Arrival[], roomBytes: number): readonly Arrival[] {
+  let leftBytes = roomBytes;
+  for (const [nth, { body }] of arrivals.entries()) {
+    leftBytes -= body.length;
+    if (leftBytes < 0) return arrivals.slice(0, nth);
+  }
+  return arrivals;
+}
+
+async function pageOf(
+  groups: AsyncIterable<readonly RejectedWrite[]>,
+  limit: number,
+): Promise<{ readonly writes: readonly RejectedWrite[]; readonly hasMore: boolean }> {
+  const writes: RejectedWrite[] = [];
+  let bytes = 0;
+  for await (const group of groups)
+    for (const write of group) {
+      if (writes.length === limit || bytes >= pageBytesMax) return { writes, hasMore: true };
+      writes.push(write);
+      bytes += write.body.length;
+    }
+  return { writes, hasMore: false };
+}
+
+const rowOf = ({ id, source: { target }, error, body }: RejectedWrite): RejectedRow => ({
+  id,
+  ...(target.type === "named" && { db: target.name }),
+  error,
+  body: decoder.decode(body),
+});
+
+function countReply(count: number, id: string | null): OutboxReply {
+  if (id !== null && count === 0) return refusal("NO_SUCH_WRITE", "the outbox has no rejected write with this ID");
+  return { type: "done", value: { count } };
+}
+
+const afterSome = (count: number, reply: TextReply): TextReply => ({
+  ...reply,
+  message: `${reply.message}, so only the first ${count} writes are pending again`,
+});
+
+function replyToError(error: unknown): OutboxReply {
+  if (error instanceof NothingWritten) return unavailable(`the outbox can't store this: ${error.message}`);
+  return textReply(unknownOutcome(`the outbox's disk has failed: ${messageOf(error)}`));
+}

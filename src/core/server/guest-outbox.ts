@@ -1,0 +1,86 @@
+import { dataPaths, done, failed, type Hasher, type Outcome } from "../base/mod.ts";
+import type { HubNetwork } from "../cluster/guest/mod.ts";
+import type { Outbox } from "../cluster/outbox/mod.ts";
+import type { OutboxTarget } from "../peers/wire/mod.ts";
+import { ThreadFiles } from "../ports/mod.ts";
+import type { OutboxCall, OutboxReply } from "../service/mod.ts";
+import { noSuchDatabase } from "../sql/request/mod.ts";
+import { type TextReply, unavailable } from "../sql/results/mod.ts";
+import type { Built, NodeBase } from "./node-stages.ts";
+
+/** A till adds a write every few minutes, and should not wait for a thread to start each time. */
+const threadIdleMs = 3_600_000;
+
+/** Connects an outbox to the rest of a guest. A guest that has never used its outbox loads no code and starts no thread for it. */
+export class GuestOutbox {
+  readonly #base: NodeBase;
+  readonly #built: Built;
+  readonly #network: HubNetwork;
+  readonly #hasher: Hasher;
+  #outbox: Promise<Outbox> | null = null;
+
+  constructor(base: NodeBase, built: Built, network: HubNetwork, hasher: Hasher) {
+    this.#base = base;
+    this.#built = built;
+    this.#network = network;
+    this.#hasher = hasher;
+    if (base.ports.files.list(this.#dir).length > 0) this.#open().catch(base.life.breakOff);
+  }
+
+  async outbox(call: OutboxCall): Promise<OutboxReply> {
+    return (await this.#open()).serve(call);
+  }
+
+  async close(): Promise<void> {
+    await (await this.#outbox)?.close();
+  }
+
+  get #dir(): string {
+    return dataPaths.pathOf(this.#base.config.dataDir, "outbox");
+  }
+
+  #open(): Promise<Outbox> {
+    this.#outbox ??= this.#create();
+    return this.#outbox;
+  }
+
+  async #create(): Promise<Outbox> {
+    const { Outbox } = await import("../cluster/outbox/mod.ts");
+    const { ports, log, life } = this.#base;
+    const { host } = this.#built;
+    const outbox = new Outbox({
+      dir: this.#dir,
+      files: new ThreadFiles(ports, threadIdleMs).files,
+      ports,
+      hasher: this.#hasher,
+      log,
+      stopping: life.stopping,
+      link: {
+        route: () => this.#network.route,
+        problem: () => host.copy.problem,
+        locate: (target) => this.#locate(target),
+      },
+      targetOf: (database) => this.#targetOf(database),
+      failed: life.breakOff,
+    });
+    host.cluster.watch(() => outbox.linkChanged());
+    return outbox;
+  }
+
+  async #targetOf(name: string | undefined): Promise<Outcome<OutboxTarget, TextReply>> {
+    const { host, services } = this.#built;
+    if (host.node.commitIndex === 0 && !host.copy.isLost)
+      return failed(unavailable("this guest has no copy yet, so it can't tell which database the write is for"));
+    if (name === undefined) return done({ type: "default" });
+    const identity = host.copy.serves ? await services.identities.findHere(name, "none") : undefined;
+    if (identity === undefined)
+      return failed(unavailable(`this guest's copy can't tell now which database is called ${name}`));
+    return identity === null ? failed(noSuchDatabase(name)) : done({ type: "named", name, identity });
+  }
+
+  async #locate(target: OutboxTarget): Promise<OutboxTarget> {
+    const { host, services } = this.#built;
+    if (target.type !== "named" || target.identity === 0 || !host.isOpen || !host.copy.serves) return target;
+    return { ...target, name: (await services.identities.nameHere(target)) ?? target.name };
+  }
+}

@@ -1,0 +1,59 @@
+/** Turns a batch from a guest's outbox into a request for the leader. Nothing that the guest says is trusted. */
+import { hashOfSecret } from "../../auth/mod.ts";
+import { done, failed, type Outcome } from "../../base/mod.ts";
+import type { CallArguments, OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
+import type { Compression } from "../../ports/mod.ts";
+import { internalOptions } from "../../service/mod.ts";
+import { outboxLimits, splitBatch } from "../../sql/request/mod.ts";
+import { type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
+import type { Guest } from "./guest.ts";
+
+/** The largest write, with room for its framing. */
+const batchBytesMax = outboxLimits.writeBytesMax + 1024;
+/** How long a batch may wait for the writer. */
+const startMsMax = 60_000;
+
+/** Returns the batch, or why it is invalid. */
+export async function unpackBatch(
+  { isCompressed }: OutboxDelivery,
+  body: Uint8Array<ArrayBuffer>,
+  compression: Compression,
+): Promise<Outcome<Uint8Array<ArrayBuffer>>> {
+  const { batchWritesMax } = outboxLimits;
+  const batch = isCompressed && body.length <= batchBytesMax ? await compression.decompress(body, batchBytesMax) : body;
+  if (batch !== null && batch.length <= batchBytesMax && splitBatch(batch, batchWritesMax) !== null) return done(batch);
+  return failed(`expected a batch of at most ${batchWritesMax} writes and ${batchBytesMax} bytes`);
+}
+
+/** Returns null if the writes are for a database that the guest's token is not for. */
+export function outboxStatements(
+  { fileSecret, after, isLastTry, target }: OutboxDelivery,
+  guest: Pick<Guest, "database" | "secretHash">,
+): CallArguments["outbox"] | null {
+  const choice = choiceFor(target, guest);
+  if (choice === null) return null;
+  // The mark leaves the token out, so that a clone repeats nothing even with another token.
+  const outbox = { file: hashOf("file", fileSecret), account: hashOf("account", guest.secretHash), after, isLastTry };
+  const options = { ...plainOptions, ...choice, transaction: true, outbox };
+  return {
+    endpoint: "execute",
+    format: "batch",
+    requestOptions: internalOptions("weak", options, startMsMax),
+    write: null,
+  };
+}
+
+/** Other guests can read these hashes in their copies, but only a secret that leads to one gives access to its row. */
+const hashOf = (purpose: string, secret: string): string => hashOfSecret(`outbox ${purpose} ${secret}`).slice(0, 32);
+
+/** The statements of a guest of one database are confined to it later, like all of its others. */
+function choiceFor(target: OutboxTarget, { database }: Pick<Guest, "database">): DatabaseChoice | null {
+  switch (target.type) {
+    case "default":
+      return database === null ? {} : null;
+    case "named":
+      return database === null ? { database: target.name, identity: target.identity } : null;
+    case "own":
+      return database?.identity === target.identity ? {} : null;
+  }
+}

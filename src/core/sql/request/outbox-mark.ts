@@ -1,0 +1,120 @@
+/**
+ * The rules by which a hub runs the writes of a guest's outbox exactly once.
+ *
+ * The writes of one outbox file have consecutive positions. For each file the hub keeps a mark, which says how many of them have run and
+ * which were rejected, and which commits together with them. A batch that overlaps the mark doesn't run. The device draws conclusions
+ * only from a mark, so it may repeat a batch after any failure, and so may its clones.
+ *
+ * Only the hub rejects a write, even one that keeps timing out, because a delayed copy of the batch could otherwise still apply it.
+ */
+import { isJsonObject, parseJson } from "../../base/mod.ts";
+import type { OutboxBatch } from "../results/mod.ts";
+
+export const outboxLimits = {
+  writeBytesMax: 1024 * 1024,
+  batchWritesMax: 4_000,
+  /** A batch ends after this many rejections, so that its mark has room for all of them. */
+  batchRejectionsMax: 100,
+  markRejectionsMax: 200,
+  errorLengthMax: 500,
+} as const;
+
+export interface Rejection {
+  readonly position: number;
+  readonly error: string;
+}
+
+export interface OutboxMark {
+  /** The number of writes that have been applied or rejected. */
+  readonly through: number;
+  /** The mark has forgotten whether the writes before this position were rejected. */
+  readonly knownFrom: number;
+  /** In the order of their positions. */
+  readonly rejections: readonly Rejection[];
+}
+
+export const noMark: OutboxMark = { through: 0, knownFrom: 0, rejections: [] };
+
+/** Why a write has not run, although it may succeed later. */
+export interface Obstacle {
+  readonly message: string;
+  /** True for a lack of time or memory, and for a crash. The write itself may be the cause, so it is not tried for ever. */
+  readonly isSuspect: boolean;
+}
+
+/** What the executor has done with a batch. Positions count from the start of the batch. */
+export interface OutboxRun {
+  readonly count: number;
+  readonly rejections: readonly Rejection[];
+  /** Concerns the write at `count`. */
+  readonly obstacle: Obstacle | null;
+}
+
+/** The hub's answer to a batch. It lists only the rejections from the start of that batch on. */
+export interface OutboxAnswer extends OutboxMark {
+  readonly obstacle: Obstacle | null;
+  /** The number of earlier writes that a hub has confirmed, but that this one has no record of. */
+  readonly lostCount: number;
+}
+
+/** Counts a suspect write as rejected, if this was its last try. */
+export function settleLastTry(run: OutboxRun, { isLastTry }: OutboxBatch): OutboxRun {
+  if (!isLastTry || run.count > 0 || run.obstacle?.isSuspect !== true) return run;
+  return { count: 1, rejections: [{ position: 0, error: run.obstacle.message }], obstacle: null };
+}
+
+/** Returns the mark after a run that began at the position `after`. */
+export function advanceMark(mark: OutboxMark, after: number, run: OutboxRun): OutboxMark {
+  const added = run.rejections.map(({ position, error }) => ({ position: after + position, error }));
+  const all = [...mark.rejections, ...added];
+  const forgotten = all.at(-outboxLimits.markRejectionsMax - 1);
+  return {
+    through: after + run.count,
+    knownFrom: forgotten === undefined ? mark.knownFrom : forgotten.position + 1,
+    rejections: all.slice(-outboxLimits.markRejectionsMax),
+  };
+}
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** Encodes rejections as JSON with each message once, such as `[["no such table: t",[0,2]]]`. This is part of the data format. */
+export function encodeRejections(rejections: readonly Rejection[]): string {
+  const positions = new Map<string, number[]>();
+  for (const { position, error } of rejections) positions.set(error, [...(positions.get(error) ?? []), position]);
+  return JSON.stringify([...positions]);
+}
+
+/** Reverses `encodeRejections`. Returns null for anything else, which a loaded file may have in a mark. */
+export function decodeRejections(text: string): readonly Rejection[] | null {
+  const parsed = parseJson(text);
+  if (!parsed.ok || !Array.isArray(parsed.value)) return null;
+  const rejections: Rejection[] = [];
+  for (const group of parsed.value) {
+    const [error, positions]: readonly unknown[] = Array.isArray(group) ? group : [];
+    if (typeof error !== "string" || !Array.isArray(positions) || !positions.every(Number.isSafeInteger)) return null;
+    for (const position of positions) rejections.push({ position, error });
+  }
+  return rejections.sort((left, right) => left.position - right.position);
+}
+
+export const encodeOutboxAnswer = (answer: OutboxAnswer): Uint8Array<ArrayBuffer> =>
+  encoder.encode(JSON.stringify({ ...answer, rejections: encodeRejections(answer.rejections) }));
+
+/** Returns null if the body is not an answer, as after a failure of the whole batch. */
+export function decodeOutboxAnswer(body: Uint8Array): OutboxAnswer | null {
+  const parsed = parseJson(decoder.decode(body));
+  if (!parsed.ok || !isJsonObject(parsed.value)) return null;
+  const { through, knownFrom, lostCount, obstacle } = parsed.value;
+  const rejections = decodeRejections(String(parsed.value.rejections));
+  if (typeof through !== "number" || typeof knownFrom !== "number" || rejections === null) return null;
+  return {
+    through,
+    knownFrom,
+    rejections,
+    lostCount: Number(lostCount),
+    obstacle: isJsonObject(obstacle)
+      ? { message: String(obstacle.message), isSuspect: obstacle.isSuspect === true }
+      : null,
+  };
+}

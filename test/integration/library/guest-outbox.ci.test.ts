@@ -1,0 +1,216 @@
+/** A guest's outbox from end to end, through its HTTP routes. */
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { expect, test, vi } from "vitest";
+import { administer, EmbeddedFleet, freeAddress, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
+import { addWrite, askOutbox, flushOutbox, outboxJson, outboxReports, outboxStatus } from "../../support/outbox.ts";
+
+vi.setConfig({ testTimeout: 60_000 });
+const insert = (value: string) => [["INSERT INTO t VALUES(?)", value]];
+
+/** Opens a guest with a port of its own, which these routes need. */
+async function openDevice(fleet: EmbeddedFleet, dir: string, options = {}) {
+  const httpAddr = await freeAddress();
+  return Object.assign(await fleet.guest(dir, { httpAddr, ...options }), { url: `http://${httpAddr}` });
+}
+
+/** Returns a guest that has a copy and whose hub has stopped, and a function that starts the hub again. */
+async function offlineGuest(schema = "", terms = {}) {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  if (schema !== "") await hub.exec(schema);
+  const hubToken = await fleet.token(hub, "shop-till", terms);
+  const openGuest = (dir = "till") => openDevice(fleet, dir, { hubToken });
+  const guest = await openGuest();
+  await hub.close();
+  await reports(guest, "no connection");
+  return { fleet, guest, openGuest, startHub: () => fleet.hub("hub") };
+}
+
+test("writes that were added offline survive a restart, and are applied in order when the hub returns", async () => {
+  const { fleet, guest, openGuest, startHub } = await offlineGuest();
+  const ids = await Promise.all(["a", "b", "c"].map((value) => addWrite(guest, insert(value))));
+  expect(new Set(ids).size).toBe(3);
+  expect(await rowsOf(guest)).toBe("old");
+  expect(await outboxStatus(guest)).toMatchObject({
+    pending: 3,
+    problem: expect.stringContaining("hub"),
+    rejected: [],
+  });
+  expect(await askOutbox(guest, "POST /outbox/flush?timeout=50ms")).toMatchObject({ status: 503 });
+  await guest.close();
+
+  const again = await openGuest();
+  await addWrite(again, insert("d"));
+  const hub = await startHub();
+  expect(await flushOutbox(again)).toMatchObject({ pending: 0, bytes: 0, problem: null, rejected_count: 0 });
+  expect([await rowsOf(again), await rowsOf(hub)]).toEqual(["old a b c d", "old a b c d"]);
+  await again.close();
+  expect(readdirSync(fleet.path("till/outbox"))).toEqual([]);
+});
+
+test("a rejected write is rolled back and kept, blocks no other, and can be sent again or forgotten", async () => {
+  const tables = { "*": ["read"], t: ["read", "insert"], stock: ["read", "update"] };
+  const schema = "CREATE TABLE stock(n CHECK(n >= 0)); INSERT INTO stock VALUES(0)";
+  const { guest, openGuest, startHub } = await offlineGuest(schema, { tables });
+  const sale = [...insert("sold"), "UPDATE stock SET n = n - 1"];
+  const soldOut = await addWrite(guest, sale);
+  await addWrite(guest, insert("next"));
+  const forbidden = await addWrite(guest, ["DELETE FROM t"]);
+  const hub = await startHub();
+  expect((await flushOutbox(guest)).rejected).toEqual([
+    { id: soldOut, error: "CHECK constraint failed: n >= 0", body: JSON.stringify(sale) },
+    { id: forbidden, error: expect.stringContaining("not authorized"), body: '["DELETE FROM t"]' },
+  ]);
+  expect(await rowsOf(hub)).toBe("old next");
+  await guest.close();
+
+  const again = await openGuest();
+  expect(await outboxJson(again, "GET /outbox?limit=1")).toMatchObject({ rejected_count: 2, next: soldOut });
+  await hub.execute("UPDATE stock SET n = 5");
+  expect(await outboxJson(again, `POST /outbox/rejected/${soldOut}`)).toEqual({ count: 1 });
+  expect(await askOutbox(again, `POST /outbox/rejected/${soldOut}`)).toMatchObject({ status: 404 });
+  await flushOutbox(again);
+  expect(await rowsOf(hub)).toBe("old next sold");
+  const rest = await outboxJson(again, `GET /outbox?after=${soldOut}`);
+  expect(rest).toMatchObject({ rejected: [{ id: forbidden }], next: null });
+  expect(await outboxJson(again, "DELETE /outbox/rejected")).toEqual({ count: 1 });
+  expect(await outboxStatus(again)).toMatchObject({ bytes: 0, rejected_count: 0, rejected: [] });
+});
+
+test("a restored device and a clone with another token repeat nothing, drop nothing, and learn of the rejections", async () => {
+  const { fleet, guest, openGuest, startHub } = await offlineGuest();
+  await addWrite(guest, insert("a"));
+  const bad = await addWrite(guest, ["INSERT INTO missing VALUES(1)"]);
+  fleet.copy("till", "restored");
+  fleet.copy("till", "clone");
+  await addWrite(guest, insert("b"));
+  const hub = await startHub();
+  await flushOutbox(guest);
+  await addWrite(guest, insert("c"));
+  await flushOutbox(guest);
+
+  for (const [value, device] of Object.entries({
+    d: await openGuest("restored"),
+    e: await openDevice(fleet, "clone"),
+  })) {
+    await addWrite(device, insert(value));
+    expect((await flushOutbox(device)).rejected).toMatchObject([{ id: bad, error: "no such table: missing" }]);
+  }
+  expect(await rowsOf(hub)).toBe("old a b c d e");
+});
+
+test("writes wait while the token is withdrawn or may not write, and arrive with a new one", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  const hubToken = await fleet.token(hub, "reader", { perms: ["replicate", "query"] });
+  const guest = await openDevice(fleet, "till", { hubToken });
+  await addWrite(guest, insert("a"));
+  await outboxReports(guest, "lacks the permission execute");
+  await hub.tokens.drop("reader");
+  await outboxReports(guest, "withdrawn");
+  await fleet.token(hub, "reader");
+  expect(await flushOutbox(guest)).toMatchObject({ pending: 0, rejected: [] });
+  expect(await rowsOf(hub)).toBe("old a");
+});
+
+test("a database that is full or gone holds only its own writes, and a renamed one still gets them", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  for (const name of ["full", "gone", "renamed"]) {
+    await hub.databases.create(name);
+    await hub.database(name).execute("CREATE TABLE t(x)");
+  }
+  await administer(hub, "/databases/full", '{"limits": {"bytes_max": 65536}}', "PATCH");
+  const guest = await openDevice(fleet, "till");
+  expect(await askOutbox(guest, "POST /outbox?db=typo", insert("a"))).toMatchObject({ status: 404 });
+  await hub.tokens.drop("till");
+  await reports(guest, "withdrawn");
+  await addWrite(
+    guest,
+    ["INSERT INTO t VALUES(length(hex(zeroblob(10))))", "INSERT INTO t VALUES(zeroblob(99000))"],
+    "?db=full",
+  );
+  await addWrite(guest, insert("for the old one"), "?db=gone");
+  await addWrite(guest, insert("moved"), "?db=renamed");
+  await addWrite(guest, insert("a"));
+  await hub.databases.drop("gone");
+  await administer(hub, "/databases/renamed", '{"name": "gone"}', "PATCH");
+  await fleet.token(hub, "till");
+  await shows(hub, "old a");
+  await shows(hub.database("gone"), "moved");
+  await outboxReports(guest, "full");
+  await expect.poll(() => outboxJson(guest, "DELETE /outbox/held"), { timeout: 30_000 }).toEqual({ count: 1 });
+  expect(await outboxStatus(guest)).toMatchObject({ pending: 1, rejected: [{ db: "gone" }] });
+
+  await administer(hub, "/databases/full", '{"limits": {"bytes_max": null}}', "PATCH");
+  expect(await flushOutbox(guest)).toMatchObject({ pending: 0, rejected_count: 1 });
+  expect(await hub.database("full").query("SELECT length(x) AS n FROM t")).toEqual([{ n: 2 }, { n: 99_000 }]);
+});
+
+test("the outbox outlasts a copy that is replaced, and logs what a restored hub has lost", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  await hub.close();
+  fleet.copy("hub", "backup");
+  const first = await fleet.hub("hub");
+  const guest = await openDevice(fleet, "till");
+  await addWrite(guest, insert("lost"));
+  await flushOutbox(guest);
+  await first.close();
+  await reports(guest, "no connection");
+  await addWrite(guest, insert("kept"));
+  const restored = await fleet.hub("backup");
+  await shows(guest, "old kept");
+  expect(await rowsOf(restored)).toBe("old kept");
+  expect(fleet.lines.join("\n")).toContain("may lack 1 writes");
+});
+
+test("a write that is damaged on the device is reported, and the others arrive even while the copy heals", async () => {
+  const { fleet, guest, openGuest, startHub } = await offlineGuest();
+  const ids = [];
+  for (const value of ["first", "second", "third"]) ids.push(await addWrite(guest, insert(value)));
+  await guest.close();
+  const path = fleet.path(`till/outbox/${readdirSync(fleet.path("till/outbox"))[0]}`);
+  writeFileSync(path, readFileSync(path, "latin1").replace("second", "sekond"), "latin1");
+  rmSync(fleet.path("till/db.sqlite"));
+  const hub = await startHub();
+  const again = await openGuest();
+  expect((await flushOutbox(again)).rejected).toMatchObject([
+    { id: ids[1], error: expect.stringContaining("damaged") },
+  ]);
+  expect(await rowsOf(hub)).toBe("old first third");
+});
+
+test("bad input gets a specific error at once, and changes nothing", async () => {
+  const { fleet } = await EmbeddedFleet.start();
+  const guest = await openDevice(fleet, "till");
+  const refusals: [request: string, body: unknown, expected: string][] = [
+    ["POST /outbox", "INSERT INTO t VALUES(1)", "400 invalid JSON"],
+    ["POST /outbox", [], "400 no statements"],
+    ["POST /outbox", ["BEGIN", ...insert("a"), "COMMIT"], "400 a write of the outbox is one transaction"],
+    ["POST /outbox", ["INSERT INTO t VALUES(1); /* done */ END"], "400 a write of the outbox is one transaction"],
+    ["POST /outbox", ["PRAGMA wal_checkpoint"], "400 disallowed pragma"],
+    ["POST /outbox", insert("x".repeat(1024 * 1024)), "400 request body is larger than 1048576 bytes"],
+    ["POST /outbox?wait", insert("a"), "400 tx, queue and wait"],
+    ["GET /outbox?after=x", undefined, "400 expected the ID"],
+    ["GET /outbox?limit=0", undefined, "400 limit must be"],
+    ["DELETE /outbox/rejected/1-0-00000000", undefined, "404 the outbox has no rejected write"],
+    ["DELETE /outbox/rejected/", undefined, "404 "],
+    ["DELETE /outbox/rejected?db=shop", undefined, "400 "],
+  ];
+  for (const [request, body, expected] of refusals) {
+    const { status, text } = await askOutbox(guest, request, body);
+    expect(`${status} ${text}`).toContain(expected);
+  }
+  expect(await outboxStatus(guest)).toMatchObject({ pending: 0, bytes: 0 });
+  await addWrite(guest, [
+    "CREATE TRIGGER noted AFTER DELETE ON t BEGIN SELECT 1; END",
+    ...insert("x".repeat(1_000_000)),
+  ]);
+  expect(await flushOutbox(guest)).toMatchObject({ rejected: [] });
+});
+
+test("a node that is no guest refuses the routes, and an application that mounts its API keeps their paths", async () => {
+  const { fleet } = await EmbeddedFleet.start();
+  const httpAddr = await freeAddress();
+  const single = await fleet.node("single", { httpAddr });
+  const refusal = await askOutbox({ url: `http://${httpAddr}` }, "POST /outbox", insert("a"));
+  expect(refusal).toMatchObject({ status: 501, text: expect.stringContaining("only a guest has an outbox") });
+  expect((await single.fetch("/outbox")).status).toBe(404);
+});
