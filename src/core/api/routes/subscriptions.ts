@@ -40,7 +40,7 @@ export function eventsCallOf(c: ApiContext, permission: Permission = "query"): E
  * a stream that ends immediately.
  */
 export function sendEvents(c: ApiContext, reply: EventsReply, { format }: EventsCall): Response {
-  const isFinal = reply.type === "text" && reply.status < 500;
+  const isFinal = reply.type === "text" && (reply.status < 500 || reply.status === 501);
   if (reply.type !== "stream" && (isFinal || format === "ndjson")) return refuse(c, reply);
   const body = reply.type === "stream" ? untilRevoked(reply.body, c.var, deniedEvents[format]) : null;
   return c.body(body ?? endOf(reply.type === "text" ? reply.message : protocolTexts.notOpen), 200, {
