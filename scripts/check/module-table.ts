@@ -460,7 +460,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "server/tokens": {
     modules: ["base", "ports", "auth", "sql/results", "sql/request", "requests/local", "service"],
-    types: ["cluster/host", "cluster/membership", "cluster/settings"],
+    types: ["peers/wire", "cluster/host", "cluster/membership", "cluster/settings"],
     packages: ["@noble/hashes"],
   },
   "server/handlers": {

@@ -116,10 +116,11 @@ const layout: Record<Directory, readonly Row[]> = {
     [/^(?:upload|vacuum|transaction)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
   ],
   raft: [
-    [/^(?:superseded|damaged|set-aside)$/, "mark"],
+    [/^(?:superseded|damaged|set-aside|reassigned)$/, "mark"],
     [/^(?:node|replica|recovery|abilities|peers)\.json$/, "identity"],
     ["peers.info", "identity"],
     ["secured", "identity"],
+    ["scope", "identity"],
     [/^[a-z-]+\.conflict$/, "identity"],
   ],
   lock: [["held", "lock"]],

@@ -2,6 +2,8 @@
 export interface GuestRow {
   readonly name: string;
   readonly token: string;
+  /** Only for a guest of one database. Its `index` and `lag_entries` count the entries of its own log. */
+  readonly db?: string;
   readonly addr: string;
   readonly version: string;
   /** The member that serves it. */
@@ -34,3 +36,9 @@ export interface LocalGuests {
   /** Sorted by name. */
   list(): readonly GuestRow[];
 }
+
+/** Why a guest of one database refuses a request. Its hub gives the same reasons, because it doesn't trust the device. */
+export const oneDatabaseRefusals = {
+  namedDatabase: "this guest holds only one database, which is its default, so a request must name none",
+  changeStream: "a guest of one database has no change streams: open the stream at the hub, or use a live query",
+} as const;

@@ -1,16 +1,9 @@
 /** Devices that follow a cluster with a token, without being members. */
 import { copyFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { ask, eventually, execute, numberOf, startCluster, write } from "../../support/cluster-fixture.ts";
-import type { MemberProcess } from "../../support/cluster-process.ts";
-import { guestToken, idleGuest } from "../../support/guests.ts";
+import { eventually, execute, numberOf, startCluster, write } from "../../support/cluster-fixture.ts";
+import { expectProblem, expectSales, guestToken, idleGuest, salesOn } from "../../support/guests.ts";
 import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
-
-const salesOn = (guest: MemberProcess) => numberOf(guest, "SELECT count(*) FROM sales", "?level=none");
-const expectSales = (guest: MemberProcess, count: number) =>
-  eventually(async () => expect(await salesOn(guest)).toBe(count));
-const expectProblem = (guest: MemberProcess, text: string) =>
-  eventually(async () => expect((await ask(guest, "/status?key=store.raft.copy_problem")).text).toContain(text));
 
 test("guests on three runtimes read their own writes, keep their tokens' rules, and outlast a failover and a withdrawal", async () => {
   const cluster = await startCluster(["node", "bun", "deno"], clusterKeyFlags());

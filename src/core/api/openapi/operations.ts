@@ -257,7 +257,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       also: { 501: text },
     }),
     "POST /tokens/*": op("createToken", "Create a token", null, {
-      note: "Only this response has the secret. A token with a `subject` has none.",
+      note: "Only this response has the secret. A token with a `subject` has none. With `replicate` and `db`, a guest copies only that database.",
       takes: ["token", "timeout"],
       body: json("NewToken", { perms: ["query", "execute"], expires: "720h" }),
       also: { 201: json("Token"), 404: text, 409: text, 501: text },

@@ -373,7 +373,7 @@ type TokenTables = Readonly<Record<string, readonly ("read" | "insert" | "update
 
 /** Options of `tokens.create`. */
 export interface TokenOptions {
-  /** Permissions, such as `query` and `execute`. A guest needs `replicate`. */
+  /** Permissions, such as `query` and `execute`. A guest needs `replicate`, and copies only the database `db` if there is one. */
   readonly perms: readonly string[];
   /** Limits the token to these tables and actions, such as `{ readings: ["insert"] }`. It can then never change the schema. */
   readonly tables?: TokenTables | undefined;

@@ -4,16 +4,17 @@
  * It never deletes data itself, because other threads use the files. It leaves a mark in the data directory and has the node restarted,
  * and the next start acts on that mark (`startup.ts`). A crash at any point thus leaves either the old copy, or a mark that finishes the work.
  */
-import { messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
+import { type DatabaseIdentity, messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { EntryId, Message } from "../../consensus/raft/mod.ts";
-import type { Logger, RuntimePorts } from "../../ports/mod.ts";
+import { isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { CommitMark } from "../../storage/files/mod.ts";
 import { repairAdvice } from "../../storage/log/mod.ts";
 import type { Identity } from "../identity/mod.ts";
 import type { FetchedSnapshot } from "../replication/mod.ts";
 import { CopyAge } from "./copy-age.ts";
 import type { CopyHost } from "./copy-host.ts";
+import { type CopyScope, decideScope, hasLeftovers, markReassigned, readScope, recordScope } from "./copy-scope.ts";
 import {
   type CopyEvent,
   type CopyState,
@@ -27,7 +28,7 @@ import {
 } from "./copy-state.ts";
 import type { DamagePolicy } from "./damage-policy.ts";
 import { HistoryCheck } from "./history-check.ts";
-import { leaveMark } from "./marks.ts";
+import { leaveMark, readMarks } from "./marks.ts";
 import { notOpen, Replacement } from "./replacement.ts";
 import { isRecordedReplica, markDamaged, mayVote, ReplicaRecord, unlessFileError } from "./replica-record.ts";
 import { hasSurvivorCopy, saveDatabase } from "./saved-copies.ts";
@@ -42,8 +43,8 @@ export interface CopyKeeperOptions {
   /** Asks the engine to save a commit mark. `markSaved` must be called when it has. */
   saveMark(mark: CommitMark): void;
   download(from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>>;
-  /** Called once the next start is certain to discard the data of a survivor, or to adopt a replacement. */
-  restart(cause: "survivor" | "replacement"): void;
+  /** Called once the next start is certain to discard the data of a survivor or a reassigned guest, or to adopt a replacement. */
+  restart(cause: "survivor" | "reassignment" | "replacement"): void;
   fail(reason: string, isDamage?: true): void;
 }
 
@@ -58,6 +59,7 @@ const copyAgainAdvice = "This node needs no repair: it copies the database again
 const damagedCopyProblem =
   "this node's copy is damaged, so it serves only the intact pages, and copies the database again once it reaches its cluster";
 const lostCopyProblem = "this node's copy was damaged, so it serves nothing until it has copied the database again";
+const deletedCopyProblem = "this guest has no copy of its token's database, so it serves nothing until it has one";
 
 export class CopyKeeper {
   /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
@@ -72,6 +74,9 @@ export class CopyKeeper {
   #record: ReplicaRecord | null = null;
   /** Whether the node has had a copy before this run, as far as that is needed to tell an empty database from a missing one. */
   #hadCopy = false;
+  #scope: CopyScope = { type: "all-databases" };
+  /** Whether a copy that this run lacks was deleted for another database's, and not damaged. */
+  #wasReassigned = false;
 
   constructor(host: CopyHost, options: CopyKeeperOptions) {
     const { node, cluster } = host;
@@ -95,8 +100,12 @@ export class CopyKeeper {
   }
 
   get #damageProblem(): string | null {
-    if (this.isLost) return lostCopyProblem;
+    if (this.isLost) return this.#lossProblem;
     return this.#state.type === "damaged" ? damagedCopyProblem : null;
+  }
+
+  get #lossProblem(): string {
+    return this.#wasReassigned ? deletedCopyProblem : lostCopyProblem;
   }
 
   /** False while reads would show an empty database in place of the copy that this node has had. */
@@ -104,7 +113,17 @@ export class CopyKeeper {
     return this.#host.node.commitIndex > 0 || !this.#hadCopy;
   }
 
-  /** Whether this run only fetches a database in place of a damaged one. */
+  /** Which databases the copy is of. It is known once the log is recovered. */
+  get scope(): CopyScope {
+    return this.#scope;
+  }
+
+  /** Whether this run lacks a copy because of damage. */
+  get isLostToDamage(): boolean {
+    return this.isLost && !this.#wasReassigned;
+  }
+
+  /** Whether this run only fetches a database in place of a damaged or deleted one. */
   get isLost(): boolean {
     return standingOf(this.#state).type === "lost";
   }
@@ -129,9 +148,12 @@ export class CopyKeeper {
     const record = new ReplicaRecord(this.#host, ports.files, config, identity);
     this.#record = record;
     this.#hadCopy = record.hadCopy || (this.#host.node.commitIndex === 0 && !this.mayRestore);
+    const scope = config.hub === null ? null : readScope(ports.files, config.dataDir);
+    this.#scope = scope ?? this.#scope;
     if (!record.isCopyLost) return null;
     this.#state = { type: "lost" };
-    log.log("store", lostCopyProblem);
+    this.#wasReassigned = scope !== null && !readMarks(ports.files, config.dataDir).setAside;
+    log.log("store", this.#lossProblem);
     return record.clusterId;
   }
 
@@ -272,6 +294,38 @@ export class CopyKeeper {
     restart("survivor");
   }
 
+  // A guest
+
+  /** Called when a hub has admitted this guest for one database, or for all (null). Returns the reason if it must not follow that hub. */
+  admittedFor(granted: DatabaseIdentity | null): string | null {
+    try {
+      return this.#enterScope(granted);
+    } catch (error) {
+      if (isDiskFull(error)) return "the disk has no room to record which database the token is for";
+      throw error;
+    }
+  }
+
+  #enterScope(granted: DatabaseIdentity | null): string | null {
+    const { ports, config, restart } = this.#options;
+    const { dataDir } = config;
+    const hasData = (): boolean => this.#hadCopy || this.#host.node.lastIndex > 0 || hasLeftovers(ports.files, dataDir);
+    switch (decideScope({ held: this.#scope, granted, hasData })) {
+      case "follow":
+        return null;
+      case "record":
+        recordScope(ports.files, dataDir, granted);
+        this.#scope = { type: "one-database", database: granted };
+        return null;
+      case "start-over":
+        markReassigned(ports.files, dataDir, granted);
+        restart("reassignment");
+        return "the token is for another database";
+      case "refuse":
+        return `the token is for one database, but ${dataDir} holds all of them: stop this node and delete that directory, or give it a token without db`;
+    }
+  }
+
   // A node that never votes
 
   contradict(reason: string): void {
@@ -310,7 +364,7 @@ export class CopyKeeper {
   #refusalToReplace(): string | null {
     const { startedMonotonicMs, damagePolicy } = this.#options;
     const waitMs = startedMonotonicMs + damagePolicy.copyPauseMs - this.#host.nowMs();
-    if (this.isLost && waitMs > 0)
+    if (this.isLostToDamage && waitMs > 0)
       return `this node's disk keeps damaging its data, so it waits another ${Math.ceil(waitMs / 1000)} s. Replace the disk`;
     return this.#mayVote ? "a voter never drops its data" : null;
   }

@@ -5,6 +5,8 @@ import type { CallArguments, CallName } from "../../peers/wire/mod.ts";
 export interface HubRoute {
   readonly connection: HubConnection;
   readonly secret: string;
+  /** False until the hub has confirmed that the token is for the copy's database. A request might reach another tenant before that. */
+  isConfirmed: boolean;
   /** Resolves when the copy has this entry, or after a short while. */
   awaitCopy(index: LogIndex): Promise<void>;
 }
@@ -27,7 +29,7 @@ export class HubNetwork extends NoNetwork {
     options: CallOptions,
   ): Promise<CallResult<N>> {
     const { route } = this;
-    if (route === null) return { type: "unsent", reason: "this guest is not connected to its hub" };
+    if (route?.isConfirmed !== true) return { type: "unsent", reason: "this guest is not connected to its hub" };
     const key = statementsIn(args)?.requestOptions.options.idempotencyKey;
     if (key !== undefined) {
       if ((this.#keySecrets.get(key) ?? route.secret) !== route.secret)

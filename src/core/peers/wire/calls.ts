@@ -60,7 +60,7 @@ export interface ForwardedOptions {
 export interface ForwardAttempt {
   /** Never 0, and the same for every attempt. */
   readonly id: bigint;
-  /** Commit index of the forwarding node when the request arrived. The write can only have happened after it. */
+  /** The commit index that the forwarding node knew at the first attempt. The write can only have happened after it. */
   readonly sinceIndex: LogIndex;
   /** Term of the leader that this attempt is for. Other leaders refuse it. */
   readonly term: number;

@@ -148,7 +148,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const hasKey = this.#recognition === "key";
     const write = typeof this.#recognition === "string" ? null : this.#recognition;
     const mapping = hasBaton ? transactionMapping : statementMappings[rulesOf(endpoint)];
-    const forwardId = write?.forwardId(client.host.cluster.term) ?? null;
+    const forwardId = write?.forwardId(client.host.cluster.leaderTerm) ?? null;
     const isExtensible = endpoint === "catalog" || asked.options.database !== undefined;
     const call = {
       name: this.#name ?? callNameOf(this.#call, client.host, hasKey),

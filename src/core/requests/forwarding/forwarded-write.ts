@@ -35,17 +35,19 @@ export class ForwardIds {
 export class ForwardedWrite {
   readonly #forwardIds: ForwardIds;
   #id: bigint;
-  #sinceIndex: LogIndex;
+  readonly #committedIndex: () => LogIndex;
+  /** Null before the first attempt. */
+  #sinceIndex: LogIndex | null = null;
   #isRetry = false;
 
   /**
-   * `sinceIndex` is this node's commit index when the request arrived. Its last log index would not do, because uncommitted entries may be
-   * missing on the leader and get truncated.
+   * `committedIndex` returns an index that is committed in the leader's log. This node's last log index would not do, because uncommitted
+   * entries may be missing on the leader and get truncated. It is called at the first attempt, since a guest may know none before that.
    */
-  constructor(forwardIds: ForwardIds, sinceIndex: LogIndex) {
+  constructor(forwardIds: ForwardIds, committedIndex: () => LogIndex) {
     this.#forwardIds = forwardIds;
     this.#id = forwardIds.next();
-    this.#sinceIndex = sinceIndex;
+    this.#committedIndex = committedIndex;
   }
 
   get id(): bigint {
@@ -54,6 +56,7 @@ export class ForwardedWrite {
 
   /** Returns the forward ID for an attempt at the leader of this term. */
   forwardId(term: Term | 0): ForwardAttempt {
+    this.#sinceIndex ??= this.#committedIndex();
     return { id: this.#id, sinceIndex: this.#sinceIndex, term, isRetry: this.#isRetry };
   }
 

@@ -5,7 +5,7 @@
  * reaches a term, a quorum or the log's retention. A guest has one such call at a time, which bounds what is buffered for it. The answers
  * are rate-limited, so the larger the fleet, the more commits each of them carries.
  */
-import { logIndex } from "../../base/mod.ts";
+import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { type GuestPorts, type OutgoingReply, SharedCompressor } from "../../peers/transport/mod.ts";
 import { type CallArguments, followMsMax, type GuestNews, type GuestPosition } from "../../peers/wire/mod.ts";
@@ -73,7 +73,7 @@ export class GuestFeed {
     });
   }
 
-  /** Call when the memory budget has room again, or a guest awaits a write. */
+  /** Call when the memory budget has room again. */
   wake(): void {
     this.#updates.wake();
     this.#bulkReads.wake();
@@ -91,6 +91,18 @@ export class GuestFeed {
   left(guest: Guest): void {
     this.#copies.end(guest);
     if (this.#context.guests() === 0) this.#entries.clear();
+  }
+
+  /** The index of this node's last commit in the guest's log, which is the same log. */
+  latestIndex(): LogIndex {
+    return this.#host.node.commitIndex;
+  }
+
+  /** The same for a client that is going to wait for it, whose guest therefore gets priority. */
+  async currentIndex({ progress }: Guest): Promise<LogIndex> {
+    progress.awaitedIndex = this.latestIndex();
+    this.wake();
+    return progress.awaitedIndex;
   }
 
   async follow(guest: Guest, position: GuestPosition): Promise<OutgoingReply<"follow">> {

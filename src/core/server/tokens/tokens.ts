@@ -28,9 +28,9 @@ import {
 } from "../../service/mod.ts";
 import { listedIdentity, type TokenCommand, type TokenRow } from "../../sql/request/mod.ts";
 import { asOwnSql, plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
-import { decodeRights, defaultDatabase } from "./stored-rights.ts";
+import { defaultDatabase } from "./stored-rights.ts";
 import { shared, TokenCache } from "./token-cache.ts";
-import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
+import { isSealed, newestNeedOf, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
 
 /** No more, because pyrqlite breaks its header when a name and a password have over 57 bytes. */
 const secretBytes = 16;
@@ -162,10 +162,10 @@ export class Tokens {
     const { name } = call;
     const terms = parseTerms(call.body, this.#ports.clock.nowMs());
     if (!terms.ok) return refusal("INVALID_REQUEST", terms.error);
-    const { subject, perms } = terms.value;
+    const { subject } = terms.value;
     const taken = this.#credentials.conflictOf(name, subject);
     if (taken !== null) return refusal("CONFLICT", taken);
-    const obstacle = await this.#obstacleTo(perms);
+    const obstacle = await this.#obstacleTo(terms.value);
     if (obstacle !== null) return unavailable(obstacle);
     const secret = `qlt_${randomHex(this.#ports.entropy, secretBytes)}`;
     const row = { name, hash: subject === null ? hashOfSecret(secret) : hashOfSubject(subject), ...terms.value };
@@ -181,11 +181,11 @@ export class Tokens {
   }
 
   /** Names a member that is too old for these rights. It would grant the token nothing, so that it would work on some nodes only. */
-  async #obstacleTo(perms: string): Promise<string | null> {
-    const { tables, db } = decodeRights(perms);
-    if (tables === undefined) return null;
-    const obstacle = await this.#context.abilities.obstacleTo(db === undefined ? "table-rules" : "default-tokens");
-    return obstacle && `no tokens ${db === undefined ? "with tables" : "for the default database"} yet: ${obstacle}`;
+  async #obstacleTo(terms: Pick<TokenRow, "perms" | "db">): Promise<string | null> {
+    const need = newestNeedOf(terms);
+    if (need === null) return null;
+    const obstacle = await this.#context.abilities.obstacleTo(need.ability);
+    return obstacle && `no tokens ${need.kind} yet: ${obstacle}`;
   }
 
   async #list(

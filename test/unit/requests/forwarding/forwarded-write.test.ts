@@ -11,7 +11,7 @@ const mapping = statementMappings.execute;
 const entropy = { fill: (bytes: Uint8Array) => void randomFillSync(bytes) };
 const unanswered = { type: "unanswered", reason: "read tcp: i/o timeout" } as const;
 const failed = (error: CallError): CallResult<"statements"> => ({ type: "failed", error });
-const newWrite = (): ForwardedWrite => new ForwardedWrite(new ForwardIds(entropy), logIndex(5));
+const newWrite = (): ForwardedWrite => new ForwardedWrite(new ForwardIds(entropy), () => logIndex(5));
 
 test("the ID of a forwarded write has no part in common with earlier ones, and is never 0", () => {
   const ids = new ForwardIds(entropy);

@@ -26,7 +26,7 @@ async function write(...ends: readonly LeaderResult<Reply>[]) {
   const bodies: unknown[] = [];
   const given = new ForwardIds({ fill: (into) => void randomFillSync(into) });
   const forwarder = {
-    newWrite: () => new ForwardedWrite(given, logIndex(1)),
+    newWrite: () => new ForwardedWrite(given, () => logIndex(1)),
     write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderResult<Reply>> => {
       bodies.push(splitBatch(call.body)?.map(textOf).join());
       const { id: token } = one.forwardId(0);

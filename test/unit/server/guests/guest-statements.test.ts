@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { databaseIdentity, logIndex } from "../../../../src/core/base/mod.ts";
 import { type CallArguments, readArguments, writeArguments } from "../../../../src/core/peers/wire/mod.ts";
-import { checkStatements, onlyAtHub, onlyOneDatabase } from "../../../../src/core/server/guests/guest-statements.ts";
-import { internalOptions } from "../../../../src/core/service/mod.ts";
+import { checkStatements, onlyAtHub } from "../../../../src/core/server/guests/guest-statements.ts";
+import { internalOptions, oneDatabaseRefusals } from "../../../../src/core/service/mod.ts";
 import { withKey } from "../../../../src/core/sql/results/mod.ts";
 import { falseCalls } from "../../../support/false-calls.ts";
 import { Rng } from "../../../support/rng.ts";
@@ -57,7 +57,10 @@ test("the statements of a bound guest are confined to its database, and must nam
   const options = { database: "acme", identity: 7, isConfined: true };
   expect(check({}, "", tillOf("acme", 7))).toMatchObject({ value: { requestOptions: { options } } });
   const requestOptions = internalOptions("weak", { ...plain.requestOptions.options, database: "other" });
-  expect(check({ requestOptions }, "", tillOf("acme", 7))).toEqual({ ok: false, error: onlyOneDatabase });
+  expect(check({ requestOptions }, "", tillOf("acme", 7))).toEqual({
+    ok: false,
+    error: oneDatabaseRefusals.namedDatabase,
+  });
 });
 
 test("a forward ID belongs to one tenant, whatever that is called", () => {

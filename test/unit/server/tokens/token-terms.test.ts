@@ -3,16 +3,17 @@ import { parseTerms } from "../../../../src/core/server/tokens/token-terms.ts";
 
 const perms = ["replicate", "query", "execute"];
 
-test.for([{ perms: ["replicate"] }, { perms, tables: { "*": ["read"], sales: ["read", "insert"] }, expires: "1h" }])(
-  "a guest's token may be %j",
-  (terms) => {
-    expect(parseTerms(terms, 0).ok).toBe(true);
-  },
-);
+test.for([
+  { perms: ["replicate"] },
+  { perms, db: "acme" },
+  { perms, tables: { "*": ["read"], sales: ["read", "insert"] }, expires: "1h" },
+])("a guest's token may be %j", (terms) => {
+  expect(parseTerms(terms, 0).ok).toBe(true);
+});
 
 test.for([
-  [{ db: "shop" }, "can't have db"],
-  [{ db: "shop", tables: { "*": ["read"] } }, "can't have db"],
+  [{ db: "(default)", tables: { "*": ["read"] } }, "holds all others"],
+  [{ db: "shop", tables: { sales: ["read"] } }, "copies every table"],
   [{ subject: "till" }, "can't have subject"],
   [{ tables: { sales: ["read"] } }, "copies every table"],
   [{ tables: { "*": ["read"], salaries: [] } }, "copies every table"],

@@ -1,0 +1,133 @@
+/** What an application can do on a guest of one database, and what it is told otherwise. */
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { expect, test, vi } from "vitest";
+import { allRows, EmbeddedFleet, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
+import { filesWith } from "../../support/guests.ts";
+
+vi.setConfig({ testTimeout: 90_000 });
+const ballastBytes = 500_000;
+
+/** Starts a hub with the databases `shop` and `other`. The token `till` is for all databases. */
+async function startShops() {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  for (const name of ["shop", "other"]) {
+    await hub.databases.create(name);
+    await hub.database(name).exec(`CREATE TABLE t(x); INSERT INTO t VALUES('of-${name}')`);
+  }
+  const hubToken = await fleet.token(hub, "shop", { db: "shop" });
+  return { fleet, hub, hubToken, shop: hub.database("shop") };
+}
+
+test("writes, transactions, live queries, locks and migrations work without naming the database", async () => {
+  const { fleet, hub, hubToken, shop } = await startShops();
+  const till = await fleet.guest("till", { hubToken });
+  const live = till.live(allRows)[Symbol.asyncIterator]();
+  expect((await live.next()).value).toEqual([{ xs: "of-shop" }]);
+  await shop.execute("INSERT INTO t VALUES('hub')");
+  expect((await live.next()).value).toEqual([{ xs: "of-shop hub" }]);
+  await live.return?.();
+
+  await till.execute("INSERT INTO t VALUES('own')");
+  await till.transaction(async (tx) => {
+    await tx.execute("INSERT INTO t SELECT count(*) FROM t");
+  });
+  for (let left = 2; left > 0; left--) await till.batch(["INSERT INTO t VALUES('once')"], { key: "sale-1" });
+  expect(await rowsOf(till)).toBe("of-shop hub own 3 once");
+  const lock = await till.lock("drawer");
+  expect(await shop.query("SELECT name FROM quolite_leases")).toEqual([{ name: "drawer" }]);
+  await till.batch([lock.guard, "SELECT 1"]);
+  await lock.release();
+  await till.import("imported", "x\n1\n2\n");
+  expect(await till.query("SELECT count(*) AS n FROM imported")).toEqual([{ n: 2 }]);
+  await till.migrate(["CREATE TABLE migrated(x)"]);
+  expect(await till.query("SELECT * FROM migrated")).toEqual([]);
+  expect(await rowsOf(hub)).toBe("old");
+
+  await till.close();
+  await hub.close();
+  expect(await rowsOf(await fleet.guest("till", { hubToken }))).toBe("of-shop hub own 3 once");
+});
+
+test("a request for another database or for a change stream is refused with its reason", async () => {
+  const { fleet, hubToken } = await startShops();
+  const till = await fleet.guest("till", { hubToken });
+  const headers = { "content-type": "application/json" };
+  const post = (body: unknown) => ({ method: "POST", headers, body: JSON.stringify(body) });
+  const requests = [
+    ["/db/query?db=other&level=none", post(["SELECT 1"])],
+    ["/db/query?db=shop", post(["SELECT 1"])],
+    ["/db/execute?db=other", post(["DELETE FROM t"])],
+    ["/db/execute?db=other&queue", post(["DELETE FROM t"])],
+    ["/db/watch?db=other&q=SELECT+1", {}],
+    ["/db/backup?db=other&noleader", {}],
+    ["/db/leases?db=other", post({ name: "drawer", ttl: "10s" })],
+  ] as const;
+  for (const [path, init] of requests) {
+    const response = await till.fetch(path, init);
+    expect(`${response.status} ${await response.text()}`, path).toMatch(/^501 .*holds only one database/);
+  }
+  await expect(till.database("other").query("SELECT 1")).rejects.toThrow("holds only one database");
+  await expect(till.changes()[Symbol.asyncIterator]().next()).rejects.toThrow("open the stream at the hub");
+  await expect(till.exec("ATTACH 'other' AS other; DELETE FROM other.t")).rejects.toThrow("ATTACH is not allowed");
+  expect(await till.databases.list()[Symbol.asyncIterator]().next()).toMatchObject({ done: true });
+  expect((await till.fetch("/db/backup?noleader")).status).toBe(200);
+});
+
+test("other tenants' writes cause no traffic, and a rename costs no pages", async () => {
+  const { fleet, hub, hubToken, shop } = await startShops();
+  await shop.execute(`CREATE TABLE ballast AS SELECT randomblob(${ballastBytes})`);
+  const till = await fleet.guest("till", { hubToken });
+  await till.execute("INSERT INTO t VALUES('own')");
+  fleet.link.bytes = 0;
+  for (let left = 200; left > 0; left--) await hub.database("other").execute("INSERT INTO t VALUES(randomblob(1000))");
+  await shop.execute("INSERT INTO t VALUES('hub')");
+  await shows(till, "of-shop own hub");
+  expect(fleet.link.bytes).toBeLessThan(2_000);
+
+  await hub.databases.rename("shop", "moved");
+  await hub.databases.rename("other", "shop");
+  await till.execute("INSERT INTO t VALUES('moved')");
+  expect(await rowsOf(hub.database("moved"))).toBe("of-shop own hub moved");
+  await shows(till, "of-shop own hub moved");
+  expect(fleet.link.bytes).toBeLessThan(ballastBytes / 20);
+});
+
+test("a directory with all databases refuses a token for one, and works again once it is deleted", async () => {
+  const { fleet, shop, hubToken } = await startShops();
+  const till = await fleet.guest("till");
+  fleet.write("till.token", readFileSync(hubToken, "utf8"));
+  await reports(till, `${fleet.path("till")} holds all of them: stop this node and delete that directory`);
+  await expect(till.execute("INSERT INTO t VALUES('astray')")).rejects.toThrow();
+  expect(await rowsOf(till)).toBe("old");
+  await till.close();
+  rmSync(fleet.path("till"), { recursive: true });
+  expect(await rowsOf(await fleet.guest("till"))).toBe("of-shop");
+  expect(await rowsOf(shop)).toBe("of-shop");
+});
+
+test("an open guest moves to the database of each new token, and keeps no saved copy", async () => {
+  const { fleet, hub, hubToken } = await startShops();
+  const till = await fleet.guest("till", { hubToken });
+  const giveToken = async (name: string, terms: object): Promise<void> =>
+    void fleet.write("shop.token", readFileSync(await fleet.token(hub, name, terms), "utf8"));
+  await giveToken("renewed", { db: "shop" });
+  await expect.poll(() => fleet.lines.join()).toContain("connected to the hub as renewed");
+  expect(fleet.lines.join()).not.toContain("starts again");
+  await giveToken("other", { db: "other" });
+  await shows(till, "of-other");
+  expect(filesWith(fleet.path("till"), "of-shop")).toEqual([]);
+  await giveToken("all", {});
+  await shows(till, "old");
+  expect(await rowsOf(till.database("shop"))).toBe("of-shop");
+  expect(existsSync(fleet.path("till/replaced.sqlite"))).toBe(false);
+  expect(fleet.lines.join()).not.toContain("damag");
+});
+
+test("a guest of one database whose page is damaged copies it again", async () => {
+  const { fleet, hubToken } = await startShops();
+  await (await fleet.guest("till", { hubToken })).close();
+  const path = fleet.path("till/db.sqlite");
+  writeFileSync(path, readFileSync(path).fill(0xff, 4096));
+  const till = await fleet.guest("till", { hubToken });
+  await shows(till, "of-shop");
+});
