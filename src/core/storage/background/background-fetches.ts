@@ -8,7 +8,7 @@ import {
   type ThreadPorts,
   type ToBackground,
 } from "../work/mod.ts";
-import { planFetch, type Shortage } from "./fetch-plan.ts";
+import { planFetch, type Shortage, seemsTooLarge } from "./fetch-plan.ts";
 import { FetchRoom } from "./fetch-room.ts";
 import { ImageDraft, imageBytes } from "./image-draft.ts";
 import { PatchDraft, patchableBase } from "./patch-draft.ts";
@@ -140,7 +140,7 @@ export class BackgroundFetches {
       post({ type: "fetch-failed", id, reason: "it needs the room of the log's spare files", lacks: "spares" });
       return;
     }
-    if (lackingBytes > 0) {
+    if (lackingBytes > 0 || this.#seemsTooLarge(fetch)) {
       this.#noteShortage(draft.neededBytes, null, null);
       if (!(draft instanceof PatchDraft)) {
         this.#refuse(job, draft.neededBytes);
@@ -150,6 +150,13 @@ export class BackgroundFetches {
     }
     for (const ask of fetch.asks()) post({ type: "fetch-ask", id, ask, busyMs });
     if (fetch.isWhole) this.#finish(job, fetch);
+  }
+
+  /** An estimate is needed only as long as the differences have not been counted. */
+  #seemsTooLarge({ draft, progress }: SnapshotFetch): boolean {
+    const isCounted = (this.#shortage?.countedFor ?? null) !== null;
+    if (isCounted || !draft.isStoring || !(draft instanceof PatchDraft)) return false;
+    return seemsTooLarge(progress, draft.neededBytes, this.#room.totalBytes);
   }
 
   #finish(job: Begin, fetch: SnapshotFetch): void {

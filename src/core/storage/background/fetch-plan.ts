@@ -1,8 +1,9 @@
 /**
  * Decides how a download goes about the room on the disk.
  *
- * The size of an image is known in advance, but that of a patch only once all pages have been compared. A patch that outgrows the disk is
- * therefore deleted, and the rest of its pages are only counted. The result is remembered, so that retries write nothing until it fits.
+ * The size of an image is known in advance, but that of a patch only once all pages have been compared. A patch that is about to outgrow
+ * the disk is therefore deleted, and the rest of its pages are only counted. The result is remembered, so that retries write nothing until
+ * it fits.
  */
 
 /** What the last download has needed and not found. */
@@ -60,4 +61,21 @@ function isStillRefused({ refusal, count, sinceMs }: Shortage, { roomBytes, nowM
 function needsCount({ shortage, checksum, nowMs }: FetchFacts): boolean {
   if (shortage === null || shortage.countedFor === null) return true;
   return shortage.countedFor !== checksum && nowMs >= shortage.sinceMs + recountMs;
+}
+
+/** How far the download of a patch has come, in bytes of pages. */
+export interface PatchProgress {
+  readonly receivedBytes: number;
+  readonly comparedBytes: number;
+  readonly totalBytes: number;
+}
+
+/** A patch may take this much before its size is judged, because a wrong judgement costs a second download. */
+const trial = { bytesMin: 2 * 1024 * 1024, shareOfRoom: 1 / 8 };
+
+/** Returns whether a patch won't fit, if the remaining pages differ as often as those so far. `neededBytes` covers only the latter. */
+export function seemsTooLarge(progress: PatchProgress, neededBytes: number, roomBytes: number): boolean {
+  const { receivedBytes, comparedBytes, totalBytes } = progress;
+  if (receivedBytes < Math.max(trial.bytesMin, roomBytes * trial.shareOfRoom)) return false;
+  return neededBytes + (receivedBytes / comparedBytes) * (totalBytes - comparedBytes) > roomBytes;
 }

@@ -1,6 +1,7 @@
 import { assert, done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
 import { type CheckedImage, checksumOf, type ImageShape } from "../files/mod.ts";
 import { decodePageChunk, type PageChunk, type PageRequest, pageHash, pagesPerChunk } from "../pages/mod.ts";
+import type { PatchProgress } from "./fetch-plan.ts";
 
 /** Maximum page requests in flight. */
 const requestsMax = 16;
@@ -45,6 +46,8 @@ export class SnapshotFetch {
   readonly draft: Draft;
   readonly #hasher: Hasher;
   #nextPgno = 1;
+  #receivedPages = 0;
+  #comparedPages = 0;
   readonly #requests = new Map<number, PageRequest>();
   readonly #hashes: BigUint64Array<ArrayBuffer>;
 
@@ -68,6 +71,15 @@ export class SnapshotFetch {
     return fresh;
   }
 
+  get progress(): PatchProgress {
+    const { pageSize, pageCount } = this.shape;
+    return {
+      receivedBytes: this.#receivedPages * pageSize,
+      comparedBytes: this.#comparedPages * pageSize,
+      totalBytes: pageCount * pageSize,
+    };
+  }
+
   /** True once all pages have arrived. */
   get isWhole(): boolean {
     return this.#requests.size === 0 && this.#nextPgno > this.shape.pageCount;
@@ -83,6 +95,8 @@ export class SnapshotFetch {
     const problem = this.#problemOf(chunk, ask);
     if (problem !== null) return failed(problem);
     this.draft.put(chunk);
+    this.#receivedPages += chunk.pgnos.length;
+    this.#comparedPages += chunk.hashes.length;
     this.#hashes.set(chunk.hashes, chunk.first - 1);
     this.#requests.delete(chunk.first);
     return done(null);

@@ -342,6 +342,31 @@ describe("without room", () => {
     expect(node.fetch(next).beneath).toBe("db.sqlite");
   });
 
+  describe("in a larger database", () => {
+    const large = changed(empty, range(1, 6_000));
+    const largeDisk = diskWith(large);
+
+    test("a patch that is bound to outgrow the disk stops long before it has filled it", () => {
+      const node = new Follower(largeDisk.clone());
+      node.leaveRoom(4_000);
+      const usedBytes = node.files.usedBytes();
+      const next = changed(
+        large,
+        range(1, 6_000).filter((pgno) => pgno % 10 !== 0),
+      );
+      expect(node.download(next)).toMatchObject({ lacks: "room", reason: expect.stringContaining("needs 24 MB") });
+      expect(node.peakBytes - usedBytes).toBeLessThan(1_000 * pageSize);
+    });
+
+    test("a patch that only seemed too large is stored by the next attempt", () => {
+      const node = new Follower(largeDisk.clone());
+      node.leaveRoom(4_000);
+      const next = changed(large, range(1, 1_500));
+      expect(node.download(next)).toMatchObject({ reason: expect.stringContaining("will fit") });
+      expect(node.fetch(next).beneath).toBe("db.sqlite");
+    });
+  });
+
   test("a snapshot that differs less is noticed after an hour, without a write", () => {
     const node = follower();
     node.leaveRoom(100);
