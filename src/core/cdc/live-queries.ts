@@ -177,7 +177,7 @@ export class LiveQueries {
       return;
     }
     const due = queries.filter((query) => query.dueMs <= nowMs);
-    const groups = Map.groupBy(due, (query) => (query.isShort ? JSON.stringify(query.options) : query));
+    const groups = Map.groupBy(due, (query) => (query.mayShareRun ? JSON.stringify(query.options) : query));
     for (const group of groups.values()) {
       const [first] = group;
       if (first !== undefined) this.#run(group, first.options);
@@ -201,7 +201,7 @@ export class LiveQueries {
       for (const query of queries) query.cancel(this.#index, nowMs);
     } else if (typeof outcome === "string") {
       this.#pausedUntilMs = nowMs + retryMs;
-      for (const query of queries) query.ended(nowMs);
+      for (const query of queries) query.failed(nowMs);
     } else {
       const { index, firstPage, results } = outcome;
       for (const [nth, result] of results.entries()) queries[nth]?.ran(result, index, firstPage, nowMs);

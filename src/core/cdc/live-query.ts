@@ -42,6 +42,7 @@ export class LiveQuery {
   #endedMs = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
   #isCanceled = false;
+  #hasFailed = false;
 
   constructor(sql: string, options: RequestOptions["options"], hasher: Hasher, memory: Reservation) {
     this.memory = memory;
@@ -50,8 +51,9 @@ export class LiveQuery {
     this.#hasher = hasher;
   }
 
-  get isShort(): boolean {
-    return this.#tookMs <= shortMsMax;
+  /** A query whose last run has failed as a whole may be the cause, as when it needs a corrupt page, so it runs alone. */
+  get mayShareRun(): boolean {
+    return this.#tookMs <= shortMsMax && !this.#hasFailed;
   }
 
   /** Time of the next run, or Infinity if only a commit can trigger one. */
@@ -84,7 +86,8 @@ export class LiveQuery {
     this.#tookMs = tookMs;
     this.isRefused = isRefused;
     this.isStale = false;
-    this.ended(nowMs);
+    this.#hasFailed = false;
+    this.#ended(nowMs);
     const result = new QueryResult(index, fits ? entry : noMemory, this.#hasher);
     if (result.isSame(this.result)) return;
     this.result = result;
@@ -97,8 +100,13 @@ export class LiveQuery {
     this.ran({ entry: canceledEntry.slice(), pages: "all", isRefused: true, tookMs: 0 }, index, this.#firstPage, nowMs);
   }
 
-  /** The run is over, with or without a result. */
-  ended(nowMs: number): void {
+  /** The run is over without a result. */
+  failed(nowMs: number): void {
+    this.#hasFailed = true;
+    this.#ended(nowMs);
+  }
+
+  #ended(nowMs: number): void {
     this.isRunning = false;
     this.#endedMs = nowMs;
   }

@@ -4,7 +4,15 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createHasher } from "../../../src/core/base/mod.ts";
 import { FileError } from "../../../src/core/ports/mod.ts";
 import { encodeSlot, SlotKind } from "../../../src/core/storage/log/mod.ts";
-import { administer, allRows, EmbeddedFleet, freeAddress, rowsOf, shows } from "../../support/embedded-fleet.ts";
+import {
+  administer,
+  allRows,
+  EmbeddedFleet,
+  freeAddress,
+  reports,
+  rowsOf,
+  shows,
+} from "../../support/embedded-fleet.ts";
 import { ports } from "../../support/this-runtime.ts";
 import { firstInCi, variant } from "../../support/variants.ts";
 
@@ -133,6 +141,18 @@ variant("without its hub, a guest that can verify nothing names the damage besid
   await hub.close();
   spoil("checkpoint");
   await expect(start()).rejects.toThrow(/copy was damaged, so it serves nothing.*; no connection to the hub/);
+});
+
+test("a live query on a corrupt table does not hold up one on an intact table", async () => {
+  const { hub, start, spoil } = await setUp("guest");
+  await hub.close();
+  spoil("db.sqlite", 500_000, 500_010);
+  const till = await start();
+  const damaged = till.live("SELECT length(hex(data)) FROM ballast")[Symbol.asyncIterator]();
+  damaged.next().catch(() => undefined);
+  await reports(till, "is damaged");
+  const intact = till.live(allRows)[Symbol.asyncIterator]();
+  expect((await intact.next()).value).toEqual([{ xs: "old" }]);
 });
 
 test("a guest whose link has died unnoticed serves its intact tables", async () => {
