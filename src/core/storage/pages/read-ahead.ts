@@ -1,5 +1,3 @@
-import { assert } from "../../base/mod.ts";
-
 /** A file of pages that have checksums. */
 export interface VerifiedFile {
   /** Returns how many bytes were read. */
@@ -75,8 +73,8 @@ export class ReadAhead {
   #readSingle(file: VerifiedFile, pageSize: number, pgno: number): Uint8Array {
     if (this.#singlePage.length !== pageSize) this.#singlePage = new Uint8Array(pageSize);
     const readBytes = file.readAt(this.#singlePage, (pgno - 1) * pageSize);
-    assert(readBytes === pageSize, "the database file holds the page");
-    return this.#singlePage;
+    // What a shortened file lacks then fails its checksum, like any other damage.
+    return this.#singlePage.fill(0, readBytes);
   }
 
   #fill(file: VerifiedFile, pageSize: number, pgno: number): void {

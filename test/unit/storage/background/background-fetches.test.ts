@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { logIndex, Prng, present, term } from "../../../../src/core/base/mod.ts";
-import { FileError } from "../../../../src/core/ports/mod.ts";
+import { DamageError, FileError } from "../../../../src/core/ports/mod.ts";
 import { BackgroundFetches } from "../../../../src/core/storage/background/background-fetches.ts";
 import { marginBytes } from "../../../../src/core/storage/background/fetch-room.ts";
 import {
@@ -309,6 +309,14 @@ test("a start refuses to apply a patch while db.sqlite is missing, and goes on o
   });
   files.rename(`${dir}/moved`, `${dir}/db.sqlite`);
   expect(differenceAtEnd(files, mustOpen(openStorage(files, segmentBytes)), next)).toBeNull();
+});
+
+test("pages that a shortened db.sqlite lacks count as damage, so that a replica heals", () => {
+  const { files, storage } = follower();
+  const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
+  files.open(`${dir}/db.sqlite`, "write").truncate(300.5 * pageSize);
+  expect(() => snapshot.readPage(301, new Uint8Array(pageSize))).toThrow(DamageError);
+  expect(() => snapshot.readPages(299, new Uint8Array(4 * pageSize))).toThrow(DamageError);
 });
 
 test("a replacement whose patch no longer fits leaves the old data", () => {
