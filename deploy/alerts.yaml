@@ -138,3 +138,10 @@ groups:
         annotations:
           summary: The receiver of -cdc-config is away or too slow.
           description: "/status?key=cdc of {{ $labels.instance }} has the reason."
+
+      - alert: QuoliteOutboxRejected
+        expr: quolite_guest_outbox_rejected > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The guest {{ $labels.token }} keeps {{ $value }} writes that the hub has rejected."
+          description: "GET /outbox on the device has their errors. See docs/reference/outbox.md."

@@ -11,6 +11,8 @@ interface Guest
   extends Readonly<Record<"name" | "addr" | "version" | "node" | "connected_at", string>>,
     Readonly<Record<"lag_entries" | "lag_ms", number>> {
   readonly copying: boolean;
+  readonly outbox_pending?: number;
+  readonly outbox_rejected?: number;
 }
 
 interface Member {
@@ -20,7 +22,7 @@ interface Member {
 }
 
 interface Fleet {
-  /** Those that are furthest behind come first. */
+  /** Those with rejected writes come first, and then those that are furthest behind. */
   readonly guests: readonly Guest[];
   readonly warning: string | null;
 }
@@ -35,6 +37,7 @@ const lagMsTolerated = 2000;
 const names = new Intl.Collator("en", { numeric: true });
 
 const behindMs = ({ lag_ms }: Guest): number => (lag_ms > lagMsTolerated ? lag_ms : 0);
+const rejectedOf = (guest: Guest): number => guest.outbox_rejected ?? 0;
 
 async function askFleet(signal: AbortSignal): Promise<Fleet> {
   const { nodes } = await sendOnce<{ nodes: readonly Member[] }>("nodes?guests&ver=2&timeout=3s", { signal });
@@ -42,7 +45,7 @@ async function askFleet(signal: AbortSignal): Promise<Fleet> {
   return {
     guests: nodes
       .flatMap((node) => node.guests ?? [])
-      .sort((a, b) => behindMs(b) - behindMs(a) || names.compare(a.name, b.name)),
+      .sort((a, b) => rejectedOf(b) - rejectedOf(a) || behindMs(b) - behindMs(a) || names.compare(a.name, b.name)),
     warning: silent.length === 0 ? null : `No answer from ${silent.join(", ")}, whose guests are unknown.`,
   };
 }
@@ -70,13 +73,19 @@ function lagText(guest: Guest): string {
   return `${durationText(lagMs)}, ${grouped(entries)} ${entries === 1 ? "entry" : "entries"}`;
 }
 
-const guestRow = (guest: Guest, timeMs: number): VNode => (
+function outboxText({ outbox_pending: pending = 0, outbox_rejected: rejected = 0 }: Guest): string {
+  const counts = Object.entries({ pending, rejected }).filter(([, count]) => count > 0);
+  return counts.map(([state, count]) => `${grouped(count)} ${state}`).join(", ");
+}
+
+const guestRow = (guest: Guest, timeMs: number, hasOutboxes: boolean): VNode => (
   <tr key={guest.name}>
     <td>{guest.name}</td>
     <td class="wide">{guest.addr}</td>
     <td>{guest.version}</td>
     <td class="wide">{guest.node}</td>
     <td class={behindMs(guest) === 0 ? "quiet" : ""}>{lagText(guest)}</td>
+    {hasOutboxes && <td class={rejectedOf(guest) > 0 ? "bad" : ""}>{outboxText(guest)}</td>}
     <td class="right wide" title={guest.connected_at}>
       {durationText(timeMs - Date.parse(guest.connected_at))}
     </td>
@@ -96,6 +105,7 @@ export function Guests({ timeMs }: { readonly timeMs: number }): VNode | null {
   );
   const copying = guests.filter((guest) => guest.copying).length;
   const behind = guests.filter((guest) => !guest.copying && behindMs(guest) > 0).length;
+  const hasOutboxes = guests.some((guest) => outboxText(guest) !== "");
   return (
     <section class="guests" aria-label="Guests">
       <h2>Guests</h2>
@@ -121,10 +131,11 @@ export function Guests({ timeMs }: { readonly timeMs: number }): VNode | null {
             <th>Version</th>
             <th class="wide">Node</th>
             <th>Behind</th>
+            {hasOutboxes && <th>Outbox</th>}
             <th class="right wide">Connected for</th>
           </tr>
         </thead>
-        <tbody>{found.slice(0, rowsMax).map((guest) => guestRow(guest, timeMs))}</tbody>
+        <tbody>{found.slice(0, rowsMax).map((guest) => guestRow(guest, timeMs, hasOutboxes))}</tbody>
       </table>
       {found.length > rowsMax && <Button onClick={() => setRowsMax(rowsMax + rowsAdded)}>Show more</Button>}
     </section>

@@ -90,6 +90,10 @@ describe.skipIf(!hasChromium)("the console", () => {
     await expect.poll(() => rows.count()).toBe(12);
     await tab.page.getByLabel("Filter guests").fill("TILL-12");
     await tab.shows(rows, /^till-12#.*127\.0\.0\.1v9\.9\.9n1copying.*$/);
+    const selling = await bareGuest(hub, await guestSecret(hub, "till-99"));
+    await selling.call("outbox-counts", { pending: 1200, rejected: 3 }, { timeoutMs: 60_000 });
+    await tab.page.getByLabel("Filter guests").fill("");
+    await tab.shows(rows.first(), /^till-99#.*1,200 pending, 3 rejected/);
     expect(await tab.violations()).toEqual([]);
   });
 

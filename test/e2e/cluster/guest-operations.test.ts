@@ -36,7 +36,8 @@ test("any member lists the guests of all members, and a device that is switched 
   const device = await idleGuest("bun", hub.url, await guestToken(hub, "till"));
   await device.start();
   const secret = await guestSecret(hub, "clone");
-  await Promise.all([bareGuest(replica, secret), bareGuest(replica, secret)]);
+  const [first] = await Promise.all([bareGuest(replica, secret), bareGuest(replica, secret)]);
+  await first.call("outbox-counts", { pending: 5, rejected: 2 }, { timeoutMs: 60_000 });
   const till = {
     name: expect.stringMatching(/^till#/),
     addr: "127.0.0.1",
@@ -61,6 +62,7 @@ test("any member lists the guests of all members, and a device that is switched 
   const metrics = await metricsOf(replica);
   expect(metrics).toContain("\nquolite_guests 2\n");
   expect(metrics.match(/^quolite_guest_lag_entries\{token="clone"\} [1-9]/gm)).toHaveLength(1);
+  expect(metrics).toContain('\nquolite_guest_outbox_rejected{token="clone"} 2\n');
   const printed = [...metrics.matchAll(/^# HELP (quolite_guest\S+) (.*)$/gm)];
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
   expect(page.match(/^\| `quolite_guest.*$/gm)).toEqual(printed.map(([, name, help]) => `| \`${name}\` | ${help} |`));

@@ -209,7 +209,11 @@ const administration: Members = {
       lag_ms: integer,
       copying: boolean,
     },
-    { db: described(string, "Present if the guest holds only this named database.") },
+    {
+      db: described(string, "Present if the guest holds only this named database."),
+      outbox_pending: integer,
+      outbox_rejected: integer,
+    },
   ),
   Member: object({
     id: string,

@@ -3,9 +3,13 @@ import type { GuestRow, LocalGuests } from "../../service/mod.ts";
 
 /** Registers metrics that appear with the first guest. A token's series ends with its last connection, so an absent device fires no alert. */
 export function addGuestGauges(registry: Registry, guests: LocalGuests): void {
-  function highestByToken(read: (guest: GuestRow) => number): Reading {
+  /** `read` returns null for a guest that needs no series, so that a fleet pays nothing for a feature that it doesn't use. */
+  function highestByToken(read: (guest: GuestRow) => number | null): Reading {
     const highest = new Map<string, number>();
-    for (const guest of guests.list()) highest.set(guest.token, Math.max(read(guest), highest.get(guest.token) ?? 0));
+    for (const guest of guests.list()) {
+      const value = read(guest);
+      if (value !== null) highest.set(guest.token, Math.max(value, highest.get(guest.token) ?? 0));
+    }
     return highest.size === 0 ? null : Array.from(highest, ([token, value]) => ({ labels: { token }, value }));
   }
 
@@ -20,5 +24,11 @@ export function addGuestGauges(registry: Registry, guests: LocalGuests): void {
   );
   registry.gauge("quolite_guest_lag_seconds", "Time for which a connected guest has lacked a commit, by token", () =>
     highestByToken((guest) => guest.lag_ms / 1000),
+  );
+  registry.gauge("quolite_guest_outbox_pending", "Writes that wait in the outbox of a connected guest, by token", () =>
+    highestByToken((guest) => guest.outbox_pending || null),
+  );
+  registry.gauge("quolite_guest_outbox_rejected", "Rejected writes that a connected guest keeps, by token", () =>
+    highestByToken((guest) => guest.outbox_rejected || null),
   );
 }
