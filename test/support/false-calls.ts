@@ -127,10 +127,16 @@ export function falseCalls(rng: Rng, facts: HubFacts): readonly FalseCall[] {
     import: keyed(rng, facts, "digest", rng.pick(["", "{", "{}", "x".repeat(70_000)])),
     restricted: statements(rng, facts, "json", false),
     queued: statements(rng, facts, "batch"),
-    outbox: statements(rng, facts, "batch", "0".repeat(32), "1".repeat(32), index(), false),
+    outbox: statements(rng, facts, "batch", "0".repeat(32), "1".repeat(32), index(), false, "json"),
     "outbox-send": {
       args: [
-        ...[`${rng.below(3)}`.repeat(32), oddNatural(rng, 3), rng.chance(0.5), rng.chance(0.1)],
+        ...[
+          `${rng.below(3)}`.repeat(32),
+          oddNatural(rng, 3),
+          rng.chance(0.5),
+          rng.pick(["json", "json", "single"]),
+          rng.chance(0.1),
+        ],
         ...rng.pick([["default"], ["default"], ["own", oddNumber(rng)], ["named", oddNumber(rng), "shop"]]),
       ],
       body: bodyOf(rng, rng.chance(0.9) ? "batch" : "json", facts),

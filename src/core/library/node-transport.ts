@@ -3,6 +3,7 @@ import { interleave, streamOf } from "../base/streams/mod.ts";
 import {
   type Consistency,
   type CopyStatus,
+  closedFailure,
   type DatabaseError,
   type DirectCalls,
   type EventSource,
@@ -33,6 +34,7 @@ import type {
   Caller,
   DirectWrite,
   EventsReply,
+  OutboxCall,
   Refusal,
   Reply,
   RequestOptions,
@@ -94,7 +96,10 @@ type NodeRun = Pick<
   NodeServer,
   "copyStatus" | "directReads" | "ownerAuthorization" | "httpApp" | "isSuperseded" | "restoring" | "runDirect"
 > & {
-  readonly service: Pick<NodeServer["service"], "writeValues" | "changes" | "lease" | "submit" | "tokens" | "watch">;
+  readonly service: Pick<
+    NodeServer["service"],
+    "writeValues" | "changes" | "lease" | "outbox" | "submit" | "tokens" | "watch"
+  >;
 };
 
 /** The parts of the node that the database uses. */
@@ -200,6 +205,21 @@ export class NodeTransport implements Transport {
     if (reply.type === "done") return reply.value;
     if (reply.type === "text") throw tokenFailure(reply.status, withoutSecrets(reply.message));
     throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
+  }
+
+  /** `Value` is what the node answers to this type of call. A call that a restart has kept from having an effect is repeated after it. */
+  async outbox<Value>(call: OutboxCall): Promise<Value> {
+    for (;;) {
+      if (this.#root.#isClosed) throw closedFailure();
+      const reply = await this.#whenServing(null, () =>
+        this.#node.current.service.outbox(call, this.#callerUntil(null)),
+      );
+      if (reply.type === "done") return reply.value as Value;
+      const isRefused = reply.type === "not-open" || reply.code === "UNAVAILABLE";
+      if (isRefused && this.#node.restarting() !== null) continue;
+      if (reply.type === "not-open") throw this.#notOpen();
+      throw failure(reply.code === "INVALID_REQUEST" ? "ARGS_INVALID" : reply.code, reply.message);
+    }
   }
 
   #audit(action: string, name: string, isDone: boolean): void {

@@ -15,6 +15,7 @@ import {
 import { hostEnvironmentOf, parseCommandLine } from "../config/mod.ts";
 import { type RuntimePorts, unlessAborted, withTimeLimit } from "../ports/mod.ts";
 import { RestartingNode } from "../server/mod.ts";
+import { remoteOutbox, volatileOutbox, withOutbox } from "./library-outbox.ts";
 import { NodeTransport } from "./node-transport.ts";
 import type { OpenOptions } from "./open-options.ts";
 import { flagsOf, optionError, unknownOption } from "./option-flags.ts";
@@ -46,12 +47,9 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, dirs: 
   async function open(options: OpenOptions | Remote): Promise<Database> {
     try {
       const ports = await runtime;
-      if (isRemote(options))
-        return await connect(
-          { clock: ports.clock, timers: ports.timers, entropy: ports.entropy, fetch, warn: warnOn(ports) },
-          options,
-        );
-      return await asOpened(await openDatabase(ports, dirs, options), options);
+      if (!isRemote(options)) return await asOpened(await openDatabase(ports, dirs, options), options);
+      const { clock, timers, entropy } = ports;
+      return withOutbox(await connect({ clock, timers, entropy, fetch, warn: warnOn(ports) }, options), remoteOutbox);
     } catch (error) {
       throw fromCall(open, error);
     }
@@ -111,13 +109,11 @@ async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOp
         node,
         awaitUnlock: () =>
           withTimeLimit(ports.timers, unlockMsMax, (signal) => unlessAborted(signal, node.current.unlocked)),
-        databaseOf: (used, chosen) =>
-          new ClientDatabase(
-            new NodeTransport(used, removeFiles, { ...ports, log }, chosen),
-            queue(),
-            new HeldLeases(ports),
-            warnOn(ports),
-          ),
+        databaseOf(used, chosen) {
+          const transport = new NodeTransport(used, removeFiles, { ...ports, log }, chosen);
+          const database = new ClientDatabase(transport, queue(), new HeldLeases(ports), warnOn(ports));
+          return withOutbox(database, memory ? volatileOutbox : (call) => transport.outbox(call));
+        },
       };
     };
     if (!memory) return await openShared(config.dataDir, flags, consistency, start);

@@ -1,10 +1,16 @@
 import type { TextReply } from "../sql/results/mod.ts";
 
-/** Request to `/outbox`. A null `id` stands for all rejected writes. */
+/** Request to `/outbox`. A null `id` stands for all rejected writes. The service validates all values. */
 export type OutboxCall =
-  | { readonly type: "add"; readonly body: Uint8Array; readonly database?: string | undefined }
-  | { readonly type: "status"; readonly after: string | null; readonly limit: number }
-  | { readonly type: "flush"; readonly timeoutMs: number; readonly limit: number }
+  /** `single` is the library's format, whose writes follow libSQL's rules for values and foreign keys. */
+  | {
+      readonly type: "add";
+      readonly format: "json" | "single";
+      readonly body: Uint8Array;
+      readonly database?: string | undefined;
+    }
+  | { readonly type: "status"; readonly after: string | null; readonly limit?: number | undefined }
+  | { readonly type: "flush"; readonly timeoutMs: number }
   | { readonly type: "forget" | "resend"; readonly id: string | null }
   | { readonly type: "reject-held" };
 

@@ -1,8 +1,11 @@
-/** A guest's outbox from end to end, through its HTTP routes. */
+/** A guest's outbox from end to end, through its HTTP routes and the library. */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, test, vi } from "vitest";
+import { sql } from "../../../src/core/client/mod.ts";
+import { adminToken } from "../../support/cluster-key.ts";
 import { administer, EmbeddedFleet, freeAddress, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { addWrite, askOutbox, flushOutbox, outboxJson, outboxReports, outboxStatus } from "../../support/outbox.ts";
+import { open } from "../../support/this-runtime.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 const insert = (value: string) => [["INSERT INTO t VALUES(?)", value]];
@@ -213,4 +216,82 @@ test("a node that is no guest refuses the routes, and an application that mounts
   const refusal = await askOutbox({ url: `http://${httpAddr}` }, "POST /outbox", insert("a"));
   expect(refusal).toMatchObject({ status: 501, text: expect.stringContaining("only a guest has an outbox") });
   expect((await single.fetch("/outbox")).status).toBe(404);
+  const remote = await open({ url: `http://${httpAddr}` });
+  const volatile = await fleet.guest("till", { dir: undefined, memory: true });
+  for (const db of [single, remote, volatile])
+    await expect(db.outbox.add(["DELETE FROM t"])).rejects.toMatchObject({ code: "UNSUPPORTED" });
+  await remote.close();
+});
+
+test("the library's writes have the effects and errors that batch has, and come back with their values", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  const schema = "CREATE TABLE items(id INTEGER PRIMARY KEY); CREATE TABLE v(x, item REFERENCES items)";
+  for (const name of ["direct", "queued"]) {
+    await hub.databases.create(name);
+    await hub.database(name).exec(schema);
+  }
+  const guest = await openDevice(fleet, "till");
+  const values = [
+    "x'ab'",
+    "a\0b é",
+    "",
+    2n ** 63n - 1n,
+    2 ** 60,
+    -0.5,
+    true,
+    null,
+    new Uint8Array([0, 255]),
+    new Uint8Array(),
+  ];
+  const writes: Parameters<typeof guest.batch>[0][] = [
+    values.map((value) => ["INSERT INTO v(x) VALUES(?)", value]),
+    [sql`INSERT INTO v(x) VALUES(${"template"})`, ["INSERT INTO v(x) VALUES(:a || @b)", { a: 1, "@b": 2 }]],
+    ["INSERT INTO items DEFAULT VALUES RETURNING id", "INSERT INTO v VALUES('child', last_insert_rowid())"],
+    [["INSERT INTO v VALUES(?, ?)", new Uint8Array([7]), 2n ** 62n]],
+    [["INSERT INTO v VALUES(?, ?)", "one of two"]],
+    [["INSERT INTO v VALUES(:x, :item)", { x: "one of two" }]],
+    [["INSERT INTO v(x) VALUES(1); INSERT INTO v(x) VALUES(2)"]],
+  ];
+  const failures = [];
+  for (const write of writes) {
+    const { id } = await guest.database("queued").outbox.add(write);
+    const error = await hub
+      .database("direct")
+      .batch(write)
+      .then(
+        () => null,
+        ({ message }) => message,
+      );
+    if (error !== null) failures.push({ id, db: "queued", error, statements: write });
+  }
+  await addWrite(guest, ["INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)"], "?db=queued");
+  await hub
+    .database("direct")
+    .fetch("/db/execute", {
+      method: "POST",
+      body: "INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)",
+      headers: { "Content-Type": "text/plain", Authorization: `Bearer ${adminToken}` },
+    });
+  const { rejected, rejectedCount } = await guest.outbox.flush();
+  expect([rejectedCount, rejected]).toMatchObject([4, failures]);
+  const rows = (name: string) => guest.database(name).query("SELECT x, typeof(x), item FROM v");
+  expect(await rows("queued")).toHaveLength(14);
+  await expect.poll(() => rows("direct")).toEqual(await rows("queued"));
+
+  const counts = async () => JSON.parse(await (await administer(hub, "/nodes?guests")).text()).hub.guests;
+  await expect.poll(counts).toMatchObject([{ outbox_pending: 0, outbox_rejected: 4 }]);
+  await expect(guest.outbox.forgetRejected(undefined as never)).rejects.toMatchObject({ code: "ARGS_INVALID" });
+  await expect(guest.outbox.add([])).rejects.toMatchObject({ code: "ARGS_INVALID" });
+  await expect(guest.outbox.add([["SELECT ?", Number.NaN]])).rejects.toMatchObject({ code: "ARGS_INVALID" });
+  await hub.database("queued").execute("INSERT INTO items VALUES(?)", 2n ** 62n);
+  expect(await guest.outbox.resendRejected()).toBe(4);
+  expect(await guest.outbox.flush()).toMatchObject({ rejectedCount: 3 });
+  expect(await guest.outbox.forgetRejected()).toBe(3);
+  await expect.poll(counts).toMatchObject([{ outbox_rejected: 0 }]);
+
+  const last = guest.outbox.add(["INSERT INTO t VALUES('just before close')"]);
+  await guest.close();
+  await last;
+  await expect(guest.outbox.status()).rejects.toMatchObject({ code: "CLOSED" });
+  await shows(await fleet.guest("till"), "old just before close");
 });

@@ -31,7 +31,15 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     throw new Error("nobody needs this");
   };
   const current = {
-    service: { submit, writeValues: () => null, changes: unused, lease: unused, tokens: unused, watch: unused },
+    service: {
+      submit,
+      writeValues: () => null,
+      changes: unused,
+      lease: unused,
+      outbox: unused,
+      tokens: unused,
+      watch: unused,
+    },
     isSuperseded: false,
     httpApp: unused,
     copyStatus: unused,

@@ -537,6 +537,8 @@ export interface Database extends Statements {
    * const { ageMs, hasLeader } = await db.copyStatus();
    */
   copyStatus(): Promise<CopyStatus>;
+  /** Writes that wait on this device until its hub runs them. It needs `open({ dir, hub })`, and is missing in `quolite/client`. */
+  readonly outbox: Outbox;
   /** Creates, lists and drops named databases. */
   readonly databases: Databases;
   /** Creates, lists and withdraws tokens. On a named database, `create` and `list` default to that database. */
@@ -554,4 +556,72 @@ export interface Database extends Statements {
    * await db.close();
    */
   close(): Promise<void>;
+}
+
+/** A guest's writes for the hub. On a named database, `add` is for that database, and the other calls still concern all. */
+export interface Outbox {
+  /**
+   * Resolves once the statements are synced to this device's disk, online or not. The hub later runs them as one transaction, exactly
+   * once and after the earlier writes, or rejects them. Reads don't see them until then.
+   * @example
+   * await db.outbox.add([["INSERT INTO sales(item, at) VALUES (?, ?)", "tea", new Date().toISOString()]]);
+   */
+  add(statements: readonly BatchStatement[]): Promise<{ readonly id: string }>;
+  /**
+   * Counts the pending writes, and lists the rejected ones, oldest first. A page has up to `limit` of them, 100 by default.
+   * @example
+   * const { pending, problem, rejected } = await db.outbox.status();
+   */
+  status(page?: { readonly after?: string | undefined; readonly limit?: number | undefined }): Promise<OutboxStatus>;
+  /**
+   * Waits until the earlier writes are rejected, or applied and visible to reads. Fails with `UNAVAILABLE` after `timeoutMs`, which is 30 s
+   * by default, and the writes then stay pending.
+   * @example
+   * const { rejected } = await db.outbox.flush({ timeoutMs: 5_000 });
+   */
+  flush(options?: { readonly timeoutMs?: number | undefined }): Promise<OutboxStatus>;
+  /**
+   * Makes one rejected write pending again, or all if there is no argument. Resolves to their number.
+   * @example
+   * await db.outbox.resendRejected();
+   */
+  resendRejected(...id: [] | [id: string]): Promise<number>;
+  /**
+   * Deletes one rejected write, or all if there is no argument. Resolves to their number.
+   * @example
+   * for (const { id } of (await db.outbox.status()).rejected) await db.outbox.forgetRejected(id);
+   */
+  forgetRejected(...id: [] | [id: string]): Promise<number>;
+  /**
+   * Gives up on the writes whose database was dropped, or is no longer the token's, and turns them into rejected ones.
+   * @example
+   * const count = await db.outbox.rejectHeld();
+   */
+  rejectHeld(): Promise<number>;
+}
+
+export interface OutboxStatus {
+  /** The number of writes that wait for the hub. */
+  readonly pending: number;
+  /** The room that pending and rejected writes take. `add` fails beyond 256 MiB. */
+  readonly bytes: number;
+  /** Why the pending writes wait, or null. */
+  readonly problem: string | null;
+  /** The number of all rejected writes, of which `rejected` is one page. */
+  readonly rejectedCount: number;
+  readonly rejected: readonly RejectedWrite[];
+  /** The `after` for the next page, or null if there is none. */
+  readonly next: string | null;
+}
+
+export interface RejectedWrite {
+  /** What `add` has returned. */
+  readonly id: string;
+  /** Absent for the device's default database. */
+  readonly db?: string;
+  readonly error: string;
+  /** The write as it is stored, which is JSON. */
+  readonly body: string;
+  /** The same as arrays of SQL and values. Null if the write was added over HTTP, or is damaged. */
+  readonly statements: readonly BatchStatement[] | null;
 }

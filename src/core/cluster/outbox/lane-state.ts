@@ -4,7 +4,7 @@
  */
 import type { Obstacle } from "../../sql/request/mod.ts";
 
-const batchBytes = { min: 4 * 1024, max: 256 * 1024, growth: 4 } as const;
+const batchBytes = { min: 4 * 1024, max: 512 * 1024, growth: 4 } as const;
 const pauseMs = { min: 100, max: 10_000 } as const;
 /** A write that runs out of time or memory is tried so often, with pauses that double. They add up to a minute. */
 const suspectTries = { max: 5, firstPauseMs: 4_000 } as const;

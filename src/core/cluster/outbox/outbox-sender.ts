@@ -1,5 +1,5 @@
 import { type LogIndex, messageOf } from "../../base/mod.ts";
-import type { OutboxTarget } from "../../peers/wire/mod.ts";
+import type { OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
 import type { Clock, Compression } from "../../ports/mod.ts";
 import { joinBatch, type OutboxAnswer, outboxLimits, type Rejection } from "../../sql/request/mod.ts";
 import type { Conditions, HubRoute } from "../guest/mod.ts";
@@ -43,6 +43,7 @@ interface Lane {
 interface Batch {
   readonly source: Source;
   readonly after: number;
+  readonly format: OutboxDelivery["format"];
   readonly entries: readonly Entry[];
   /** True if it has all pending writes of its lane. */
   readonly isLast: boolean;
@@ -161,11 +162,11 @@ export class OutboxSender {
     if (route === null) return { type: "failed", reason: link.problem() ?? "this guest is not connected to its hub" };
     const batch = await keeper.run((store) => readBatch(store, name, state.batchBytesMax));
     if (batch === null) return { type: "answered", hasAdvanced: true, obstacle: null };
-    const { source, after, entries } = batch;
+    const { source, after, format, entries } = batch;
     const target = await link.locate(source.target);
     // A damaged write keeps its position as an empty one, which runs nothing.
     const body = joinBatch(entries.map((entry) => (entry.state === "damaged" ? new Uint8Array(0) : entry.body)));
-    const place = { fileSecret: source.secret, after, target, isLastTry: isLastTry(state) };
+    const place = { fileSecret: source.secret, after, target, format, isLastTry: isLastTry(state) };
     const delivery = await deliver(route, ports.compression, place, body);
     if (delivery.type !== "answered") return delivery;
 
@@ -195,11 +196,18 @@ async function readBatch(store: OutboxStore, lane: string, bytesMax: number): Pr
   const [file, ...later] = store.lanes.get(lane) ?? [];
   if (file === undefined) return null;
   const after = file.settledCount;
-  const entries = await file.read(
+  const fitting = await file.read(
     ({ position, end }) => position === after || (position < after + outboxLimits.batchWritesMax && end <= bytesMax),
   );
-  return { source: file.source, after, entries, isLast: later.length === 0 && entries.length === file.pendingCount };
+  const format = formatOf(fitting[0]);
+  const otherAt = fitting.findIndex((entry) => formatOf(entry) !== format);
+  const entries = otherAt < 0 ? fitting : fitting.slice(0, otherAt);
+  const isLast = later.length === 0 && entries.length === file.pendingCount;
+  return { source: file.source, after, format, entries, isLast };
 }
+
+/** The library's writes begin with a brace, which rqlite's JSON never does. */
+const formatOf = (entry: Entry | undefined): Batch["format"] => (entry?.body[0] === 0x7b ? "single" : "json");
 
 /** The mark decides. It may be beyond the batch, after a lost answer or if a clone is ahead. Returns the rejections that were kept. */
 async function settle(store: OutboxStore, batch: Batch, answer: OutboxAnswer): Promise<readonly Rejection[]> {

@@ -14,8 +14,10 @@ import { StoreKeeper } from "./store-keeper.ts";
 import { checkWrite } from "./write-check.ts";
 
 const outboxBytesMax = 256 * 1024 * 1024;
+const pageLength = { usual: 100, max: 1_000 } as const;
 /** A page of rejected writes ends once its bodies have this size. */
 const pageBytesMax = 4 * 1024 * 1024;
+const flushMsMax = 3_600_000;
 const firstPlace: WritePlace = { number: 0, position: 0 };
 
 export interface OutboxOptions {
@@ -88,11 +90,11 @@ export class Outbox {
   async #serve(call: OutboxCall): Promise<OutboxReply> {
     switch (call.type) {
       case "add":
-        return checkWrite(call.body) ?? this.#add(call.database, call.body);
+        return checkWrite(call.format, call.body) ?? this.#add(call.database, call.body);
       case "status":
         return this.#status(call.after, call.limit);
       case "flush":
-        return this.#flush(call.timeoutMs, call.limit);
+        return this.#flush(call.timeoutMs);
       case "forget":
         return countReply(await this.#keeper.run((store) => store.forget(call.id)), call.id);
       case "resend":
@@ -139,7 +141,9 @@ export class Outbox {
     }
   }
 
-  async #status(after: string | null, limit: number): Promise<OutboxReply> {
+  async #status(after: string | null, limit: number = pageLength.usual): Promise<OutboxReply> {
+    if (!Number.isInteger(limit) || limit < 1 || limit > pageLength.max)
+      return refusal("INVALID_REQUEST", `limit must be a number from 1 to ${pageLength.max}`);
     const place = after === null ? null : placeOf(after);
     if (after !== null && place === null) return refusal("INVALID_REQUEST", "expected the ID of a write in after");
     const from = place === null ? firstPlace : { ...place, position: place.position + 1 };
@@ -158,7 +162,9 @@ export class Outbox {
   }
 
   /** Waits for the writes that were added before this call. */
-  async #flush(timeoutMs: number, limit: number): Promise<OutboxReply> {
+  async #flush(timeoutMs: number): Promise<OutboxReply> {
+    if (!(timeoutMs >= 0 && timeoutMs <= flushMsMax))
+      return refusal("INVALID_REQUEST", "the timeout must be from 0 to 1 hour");
     const { stopping } = this.#options;
     const keeper = this.#keeper;
     const ends = await keeper.run((store) =>
@@ -174,7 +180,7 @@ export class Outbox {
       return unavailable(`some writes are still pending, and stay in the outbox: ${problem}`);
     }
     await this.#sender.awaitCopy();
-    return this.#status(null, limit);
+    return this.#status(null);
   }
 
   /** Each write goes to the database that its name means now, or to the device's own. */

@@ -5,12 +5,13 @@ import { readTransactionVerb, statementEnd } from "../../sql/words/mod.ts";
 const invalid = (message: string): TextReply => refusal("INVALID_REQUEST", message);
 
 /** Returns why a body can't be a write of the outbox, or null. Whether its SQL is valid depends on the schema that it finds on arrival. */
-export function checkWrite(body: Uint8Array): TextReply | null {
+export function checkWrite(format: "json" | "single", body: Uint8Array): TextReply | null {
   const { writeBytesMax } = outboxLimits;
   if (body.length > writeBytesMax)
     return invalid(`expected a write of at most ${writeBytesMax} bytes for the outbox, found ${body.length}: split it`);
-  const parsed = parseBody("json", body);
+  const parsed = parseBody(format, body);
   if (!parsed.ok) return refusedBody(parsed.error);
+  if (parsed.value.statements.length === 0) return invalid("no statements");
   if (parsed.value.disallowedPragma) return invalid(disallowedPragma);
   for (const { sql, nameError } of parsed.value.statements) {
     if (nameError !== null) return invalid(nameError);

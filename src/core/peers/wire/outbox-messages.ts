@@ -12,7 +12,7 @@ export type OutboxTarget =
   /** The database to which the token of a guest of one database was bound. */
   | { readonly type: "own"; readonly identity: DatabaseIdentity };
 
-export interface OutboxDelivery extends Pick<OutboxBatch, "after" | "isLastTry"> {
+export interface OutboxDelivery extends Pick<OutboxBatch, "after" | "isLastTry" | "format"> {
   /** The file's random ID. Only the device and its clones know it, so nobody else can move the file's mark. */
   readonly fileSecret: string;
   readonly target: OutboxTarget;
@@ -25,8 +25,8 @@ export interface OutboxCounts {
 }
 
 export function writeOutboxDelivery(delivery: OutboxDelivery): readonly HeadValue[] {
-  const { fileSecret, after, isLastTry, isCompressed, target } = delivery;
-  const fields = [fileSecret, after, isLastTry, isCompressed, target.type];
+  const { fileSecret, after, isLastTry, format, isCompressed, target } = delivery;
+  const fields = [fileSecret, after, isLastTry, format, isCompressed, target.type];
   switch (target.type) {
     case "default":
       return fields;
@@ -41,15 +41,17 @@ export const readOutboxDelivery = (reader: HeadReader): OutboxDelivery => ({
   fileSecret: readHash(reader),
   after: readPosition(reader),
   isLastTry: reader.flag(),
+  format: reader.oneOf(["json", "single"]),
   isCompressed: reader.flag(),
   target: readTarget(reader),
 });
 
-export const writeOutboxBatch = ({ file, account, after, isLastTry }: OutboxBatch): readonly HeadValue[] => [
+export const writeOutboxBatch = ({ file, account, after, isLastTry, format }: OutboxBatch): readonly HeadValue[] => [
   file,
   account,
   after,
   isLastTry,
+  format,
 ];
 
 export const readOutboxBatch = (reader: HeadReader): OutboxBatch => ({
@@ -57,6 +59,7 @@ export const readOutboxBatch = (reader: HeadReader): OutboxBatch => ({
   account: readHash(reader),
   after: readPosition(reader),
   isLastTry: reader.flag(),
+  format: reader.oneOf(["json", "single"]),
 });
 
 function readHash(reader: HeadReader): string {

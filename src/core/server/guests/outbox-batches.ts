@@ -27,13 +27,19 @@ export async function unpackBatch(
 
 /** Returns null if the writes are for a database that the guest's token is not for. */
 export function outboxStatements(
-  { fileSecret, after, isLastTry, target }: OutboxDelivery,
+  { fileSecret, after, isLastTry, format, target }: OutboxDelivery,
   guest: Pick<Guest, "database" | "secretHash">,
 ): CallArguments["outbox"] | null {
   const choice = choiceFor(target, guest);
   if (choice === null) return null;
   // The mark leaves the token out, so that a clone repeats nothing even with another token.
-  const outbox = { file: hashOf("file", fileSecret), account: hashOf("account", guest.secretHash), after, isLastTry };
+  const outbox = {
+    file: hashOf("file", fileSecret),
+    account: hashOf("account", guest.secretHash),
+    after,
+    isLastTry,
+    format,
+  };
   const options = { ...plainOptions, ...choice, transaction: true, outbox };
   return {
     endpoint: "execute",

@@ -57,7 +57,7 @@ export function parseBody(
   sharers = 1,
 ): Outcome<ParsedBody> {
   if (format === "json") return parseJson(new BodyReader(body, memory, sharers));
-  if (format === "batch") return parseBatch(body, memory, sharers);
+  if (format === "batch") return parseBatch("json", body, memory, sharers);
   if (isHrana(format)) {
     const hrana = parseHrana(format, body, null, memory, sharers);
     return hrana.ok ? done({ statements: hrana.value.statements, disallowedPragma: false, hrana: hrana.value }) : hrana;
@@ -70,12 +70,17 @@ export function parseBody(
 }
 
 /** Parses each request on its own, so that an error in one doesn't affect the others. */
-function parseBatch(batch: Uint8Array, memory: ParseMemory, sharers: number): Outcome<ParsedBody> {
+export function parseBatch(
+  format: "json" | "single",
+  batch: Uint8Array,
+  memory: ParseMemory,
+  sharers: number,
+): Outcome<ParsedBody> {
   const bodies = splitBatch(batch);
   if (bodies === null) return failed("invalid batch");
   const parts = bodies.map((body): BatchPart => {
     if (body.length === 0) return { statements: [], fault: null };
-    const part = parseJson(new BodyReader(body, memory, sharers * bodies.length));
+    const part = parseBody(format, body, memory, sharers * bodies.length);
     if (!part.ok) return { statements: [], fault: part.error };
     if (part.value.disallowedPragma) return { statements: [], fault: disallowedPragma };
     return { statements: part.value.statements, fault: null };
@@ -86,7 +91,7 @@ function parseBatch(batch: Uint8Array, memory: ParseMemory, sharers: number): Ou
       for (const part of parts) yield* part.statements;
     },
   };
-  return done({ statements, disallowedPragma: false, parts });
+  return done({ statements, disallowedPragma: false, parts, hasHranaParts: format === "single" });
 }
 
 /** Parses rqlite's JSON. Ignores bytes after the closing bracket. */

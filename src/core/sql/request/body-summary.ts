@@ -60,7 +60,8 @@ function* hranaTexts(json: string): Generator<string> {
 }
 
 function textsOf(format: BodyFormat, head: Uint8Array): Iterable<string> {
-  if (format === "batch") return textsOf("json", head.subarray(lengthBytes));
+  // The library's writes in an outbox begin with a brace.
+  if (format === "batch") return textsOf(head[lengthBytes] === 0x7b ? "single" : "json", head.subarray(lengthBytes));
   if (format === "transaction") {
     const inner = decodeContinuation(head.slice());
     return inner === null ? [] : textsOf(inner.format, inner.body);

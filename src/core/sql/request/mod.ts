@@ -11,7 +11,7 @@ export {
   splitBatch,
 } from "./batch.ts";
 export { bindHrana, bindParameters, bindValues, notEnough } from "./binder.ts";
-export { parseBody, refusedBody } from "./body-parser.ts";
+export { parseBatch, parseBody, refusedBody } from "./body-parser.ts";
 export type { ParseMemory } from "./body-reader.ts";
 export { bodyHead, bodySummary, schemaChangeSummary } from "./body-summary.ts";
 export {

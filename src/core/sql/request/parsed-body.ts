@@ -39,6 +39,8 @@ export interface ParsedBody {
   readonly disallowedPragma: boolean;
   /** The requests of a batch, with their statements. */
   readonly parts?: readonly BatchPart[];
+  /** True if `parts` are in libSQL's format, as the library's writes in an outbox are. */
+  readonly hasHranaParts?: boolean;
   /** Time limit of each request in `parts`. Once that much time has passed, the batch also starts no further one (`notBegun`). */
   readonly partMsMax?: number;
   /** The number of statements after which an earlier run has reached its time limit. */
@@ -48,7 +50,8 @@ export interface ParsedBody {
 }
 
 /** Returns whether the body's statements enforce foreign keys; null: as the node is configured. libSQL always does. */
-export const foreignKeysOf = ({ hrana }: ParsedBody): true | null => (hrana === undefined ? null : true);
+export const foreignKeysOf = ({ hrana, hasHranaParts }: ParsedBody): true | null =>
+  hrana !== undefined || hasHranaParts ? true : null;
 
 /** Stands in for SQL that starts with U+0000. Unlike an empty string, a blank one gets an entry in rqlite's response. */
 const blank = new Uint8Array([0x20]);

@@ -1,6 +1,6 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
-import { encodeErrors, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { encodeErrors, notBegun, parseBatch, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { type GroupRunResult, hranaSqlError, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, UnusableConnection } from "../../sql/sqlite/mod.ts";
 import type { Storage, TransactionChanges } from "../files/mod.ts";
@@ -210,7 +210,11 @@ export class GroupRunner {
       format === null || format === "batch" ? request : withDefaultTimeout(request, this.#parts, "writer"),
     );
     if (format === null) return job;
-    const parsed = parseBody(format, body, this.#parts.bounds, groupSize);
+    const { outbox } = request.options;
+    const parsed =
+      outbox === undefined
+        ? parseBody(format, body, this.#parts.bounds, groupSize)
+        : parseBatch(outbox.format, body, this.#parts.bounds, groupSize);
     if (parsed.ok) job.body = parsed.value;
     else settle(job, refusedBody(parsed.error));
     // With only one commit to make, a `GroupAttempt` could only waste time.

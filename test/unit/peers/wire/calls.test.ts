@@ -97,7 +97,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
       ...requestOptions,
       options: {
         ...requestOptions.options,
-        outbox: { file: "a".repeat(32), account: "0".repeat(32), after: 2 ** 32 - 1, isLastTry: true },
+        outbox: { file: "a".repeat(32), account: "0".repeat(32), after: 2 ** 32 - 1, isLastTry: true, format: "json" },
       },
     },
     write: null,
@@ -106,6 +106,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     fileSecret: "f".repeat(32),
     after: 7,
     isLastTry: false,
+    format: "single",
     isCompressed: true,
     target: { type: "named", name: "acme", identity: databaseIdentity(-(2 ** 47)) },
   },

@@ -16,7 +16,14 @@ async function start() {
   onTestFinished(() => engine.close());
   engine.run({ sql: ["CREATE TABLE t(x UNIQUE)"] });
   const send = (writes: readonly (string | string[])[], place: Partial<OutboxBatch> = {}) => {
-    const outbox = { file: "1".repeat(32), account: "2".repeat(32), after: 0, isLastTry: false, ...place };
+    const outbox = {
+      file: "1".repeat(32),
+      account: "2".repeat(32),
+      after: 0,
+      isLastTry: false,
+      format: "json",
+      ...place,
+    } as const;
     const request = engine.request({ sql: [], options: { transaction: true, outbox } });
     const body = joinBatch(writes.map((write) => new TextEncoder().encode(JSON.stringify([write].flat()))));
     const [text = ""] = engine.runRequests([{ ...request, format: "batch", body }]).map(resultText);

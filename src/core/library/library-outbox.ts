@@ -1,0 +1,89 @@
+/** `db.outbox`. It lives here and not in `client`, because only an embedded node has one, and `quolite/client` must stay small. */
+import { parseJson } from "../base/mod.ts";
+import {
+  type BatchStatement,
+  type Database,
+  decodeValue,
+  type EncodedStatement,
+  encodeBatch,
+  failure,
+  type Outbox,
+  type OutboxStatus,
+} from "../client/mod.ts";
+import type { OutboxStatus as NodeStatus, OutboxCall } from "../service/mod.ts";
+import type { NodeTransport } from "./node-transport.ts";
+
+const flushMsDefault = 30_000;
+const encoder = new TextEncoder();
+
+type Send = NodeTransport["outbox"];
+
+const refusing =
+  (reason: string): Send =>
+  () =>
+    Promise.reject(failure("UNSUPPORTED", `only a guest that is opened with dir and hub has an outbox, ${reason}`));
+
+export const remoteOutbox: Send = refusing("not a database that is opened with url");
+export const volatileOutbox: Send = refusing("because memory: true would lose its writes");
+
+/** Gives a database its outbox, and so each named database that it returns. */
+export function withOutbox(database: Database, send: Send, name?: string): Database {
+  const named = database.database.bind(database);
+  return Object.assign(database, {
+    outbox: outboxOver(send, name),
+    database: (other: string) => withOutbox(named(other), send, other),
+  });
+}
+
+function outboxOver(send: Send, database: string | undefined): Outbox {
+  const status = async (call: OutboxCall): Promise<OutboxStatus> => statusOf(await send<NodeStatus>(call));
+  const count = async (call: OutboxCall): Promise<number> => (await send<{ count: number }>(call)).count;
+  return {
+    add: async (statements) => send({ type: "add", format: "single", body: bodyOf(statements), database }),
+    status: async ({ after, limit } = {}) => status({ type: "status", after: after ?? null, limit }),
+    flush: async ({ timeoutMs = flushMsDefault } = {}) => status({ type: "flush", timeoutMs }),
+    resendRejected: async (...id) => count({ type: "resend", id: chosenId(id) }),
+    forgetRejected: async (...id) => count({ type: "forget", id: chosenId(id) }),
+    rejectHeld: () => count({ type: "reject-held" }),
+  };
+}
+
+/** An ID that is `undefined` by mistake must not stand for all writes. */
+function chosenId(given: readonly unknown[]): string | null {
+  const [id] = given;
+  if (given.length === 0) return null;
+  if (typeof id === "string") return id;
+  throw failure("ARGS_INVALID", "expected the ID of a rejected write, or no argument for all of them");
+}
+
+interface Steps {
+  readonly batch: { readonly steps: readonly { readonly stmt: EncodedStatement }[] };
+}
+
+/** Returns the steps of `batch` without its BEGIN, COMMIT and ROLLBACK. Unlike rqlite's JSON, this format keeps every value's type. */
+function bodyOf(statements: readonly BatchStatement[]): Uint8Array {
+  const steps = (encodeBatch(statements) as Steps).batch.steps.slice(1, -2);
+  const plain = steps.map(({ stmt: { want_rows: _, ...stmt } }) => ({ stmt }));
+  return encoder.encode(JSON.stringify({ batch: { steps: plain } }));
+}
+
+/** Reverses `bodyOf`. Returns null for any other body. */
+function statementsOf(body: string): readonly BatchStatement[] | null {
+  const parsed = parseJson(body);
+  try {
+    return parsed.ok ? (parsed.value as Steps).batch.steps.map(({ stmt }) => statementOf(stmt)) : null;
+  } catch {
+    return null;
+  }
+}
+
+function statementOf({ sql, args = [], named_args: named }: EncodedStatement): BatchStatement {
+  if (named === undefined) return [sql, ...args.map(decodeValue)];
+  return [sql, Object.fromEntries(named.map(({ name, value }) => [name, decodeValue(value)]))];
+}
+
+const statusOf = ({ rejected_count: rejectedCount, rejected, ...others }: NodeStatus): OutboxStatus => ({
+  ...others,
+  rejectedCount,
+  rejected: rejected.map((write) => ({ ...write, statements: statementsOf(write.body) })),
+});
