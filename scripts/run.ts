@@ -14,6 +14,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "many-tenants",
     "memory",
     "ordinary-day",
+    "outbox",
     "scan",
     "sweep",
     "tenants",

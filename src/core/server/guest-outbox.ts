@@ -3,13 +3,14 @@ import type { HubNetwork } from "../cluster/guest/mod.ts";
 import type { Outbox } from "../cluster/outbox/mod.ts";
 import type { OutboxTarget } from "../peers/wire/mod.ts";
 import { ThreadFiles } from "../ports/mod.ts";
-import type { OutboxCall, OutboxReply } from "../service/mod.ts";
+import { type OutboxCall, type OutboxReply, oneDatabaseRefusals } from "../service/mod.ts";
 import { noSuchDatabase } from "../sql/request/mod.ts";
-import { type TextReply, unavailable } from "../sql/results/mod.ts";
+import { refusal, type TextReply, unavailable } from "../sql/results/mod.ts";
 import type { Built, NodeBase } from "./node-stages.ts";
 
 /** A till adds a write every few minutes, and should not wait for a thread to start each time. */
 const threadIdleMs = 3_600_000;
+const noTarget = unavailable("this guest has to reach its hub first, to learn which database its writes are for");
 
 /** Connects an outbox to the rest of a guest. A guest that has never used its outbox loads no code and starts no thread for it. */
 export class GuestOutbox {
@@ -69,8 +70,12 @@ export class GuestOutbox {
 
   async #targetOf(name: string | undefined): Promise<Outcome<OutboxTarget, TextReply>> {
     const { host, services } = this.#built;
-    if (host.node.commitIndex === 0 && !host.copy.isLost)
-      return failed(unavailable("this guest has no copy yet, so it can't tell which database the write is for"));
+    const { scope } = host.copy;
+    if (scope.type === "one-database") {
+      if (name !== undefined) return failed(refusal("UNSUPPORTED", oneDatabaseRefusals.namedDatabase));
+      return scope.database === null ? failed(noTarget) : done({ type: "own", identity: scope.database });
+    }
+    if (host.node.commitIndex === 0 && !host.copy.isLost) return failed(noTarget);
     if (name === undefined) return done({ type: "default" });
     const identity = host.copy.serves ? await services.identities.findHere(name, "none") : undefined;
     if (identity === undefined)

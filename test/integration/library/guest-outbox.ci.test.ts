@@ -265,13 +265,11 @@ test("the library's writes have the effects and errors that batch has, and come 
     if (error !== null) failures.push({ id, db: "queued", error, statements: write });
   }
   await addWrite(guest, ["INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)"], "?db=queued");
-  await hub
-    .database("direct")
-    .fetch("/db/execute", {
-      method: "POST",
-      body: "INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)",
-      headers: { "Content-Type": "text/plain", Authorization: `Bearer ${adminToken}` },
-    });
+  await hub.database("direct").fetch("/db/execute", {
+    method: "POST",
+    body: "INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)",
+    headers: { "Content-Type": "text/plain", Authorization: `Bearer ${adminToken}` },
+  });
   const { rejected, rejectedCount } = await guest.outbox.flush();
   expect([rejectedCount, rejected]).toMatchObject([4, failures]);
   const rows = (name: string) => guest.database(name).query("SELECT x, typeof(x), item FROM v");
@@ -294,4 +292,38 @@ test("the library's writes have the effects and errors that batch has, and come 
   await last;
   await expect(guest.outbox.status()).rejects.toMatchObject({ code: "CLOSED" });
   await shows(await fleet.guest("till"), "old just before close");
+});
+
+test("a guest of one database writes to that one through a rename, and holds its writes from another tenant", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  for (const name of ["shop", "other"]) {
+    await hub.databases.create(name);
+    await hub.database(name).exec(`CREATE TABLE t(x); INSERT INTO t VALUES('${name}')`);
+  }
+  const hubToken = await fleet.token(hub, "shop-till", { db: "shop" });
+  const till = await fleet.guest("till", { hubToken });
+  const reassign = async (db: string): Promise<void> => {
+    await hub.tokens.drop("shop-till");
+    await reports(till, "withdrawn");
+    await till.outbox.add([["INSERT INTO t VALUES(?)", `before-${db}`]]);
+    await fleet.token(hub, "shop-till", { db });
+  };
+  await expect(till.database("other").outbox.add(["DELETE FROM t"])).rejects.toThrow("holds only one database");
+  await till.outbox.add(["INSERT INTO t VALUES('first')"]);
+  await administer(hub, "/databases/shop", '{"name": "renamed"}', "PATCH");
+  await till.outbox.add(["INSERT INTO t VALUES('second')"]);
+  await till.outbox.flush();
+  expect(await rowsOf(till)).toBe("shop first second");
+
+  await reassign("other");
+  await expect.poll(async () => (await till.outbox.status()).problem).toContain("for another database");
+  await till.outbox.add(["INSERT INTO t VALUES('third')"]);
+  await shows(hub.database("other"), "other third");
+  await reassign("renamed");
+  await shows(hub.database("renamed"), "shop first second before-other");
+  await expect.poll(() => till.outbox.rejectHeld()).toBe(1);
+  await till.outbox.resendRejected();
+  await expect(till.outbox.flush({ timeoutMs: 300 })).rejects.toThrow("still pending");
+  expect([await rowsOf(hub), await rowsOf(hub.database("other"))]).toEqual(["old", "other third"]);
+  expect(await rowsOf(hub.database("renamed"))).toBe("shop first second before-other");
 });

@@ -98,7 +98,7 @@ export class Outbox {
       case "forget":
         return countReply(await this.#keeper.run((store) => store.forget(call.id)), call.id);
       case "resend":
-        return this.#keeper.run((store) => this.#resend(store, call.id));
+        return this.#keeper.run((store) => resend(store, call.id));
       case "reject-held":
         return countReply(await this.#sender.rejectHeld(), null);
     }
@@ -182,29 +182,20 @@ export class Outbox {
     await this.#sender.awaitCopy();
     return this.#status(null);
   }
+}
 
-  /** Each write goes to the database that its name means now, or to the device's own. */
-  async #resend(store: OutboxStore, id: string | null): Promise<OutboxReply> {
-    const from = id === null ? firstPlace : placeOf(id);
-    if (from === null) return countReply(0, id);
-    let count = 0;
-    for await (const all of store.rejectedFrom(from)) {
-      const writes = id === null ? all : all.filter((write) => write.id === id);
-      const [first] = writes;
-      if (first !== undefined) {
-        const target = await this.#targetAgain(first.source.target);
-        if (!target.ok) return count === 0 ? target.error : afterSome(count, target.error);
-        count += (await store.resend(target.value, writes)).length;
-      }
-      if (id !== null) break;
-    }
-    return countReply(count, id);
+/** Each write stays with its database, so that no tenant gets the writes of the device's former one. */
+async function resend(store: OutboxStore, id: string | null): Promise<OutboxReply> {
+  const from = id === null ? firstPlace : placeOf(id);
+  if (from === null) return countReply(0, id);
+  let count = 0;
+  for await (const all of store.rejectedFrom(from)) {
+    const writes = id === null ? all : all.filter((write) => write.id === id);
+    const [first] = writes;
+    if (first !== undefined) count += (await store.resend(first.source.target, writes)).length;
+    if (id !== null) break;
   }
-
-  async #targetAgain(target: OutboxTarget): Promise<Outcome<OutboxTarget, TextReply>> {
-    const located = await this.#options.link.locate(target);
-    return this.#options.targetOf(located.type === "named" ? located.name : undefined);
-  }
+  return countReply(count, id);
 }
 
 /** Returns the first arrivals, as far as they fit. */
@@ -243,11 +234,6 @@ function countReply(count: number, id: string | null): OutboxReply {
   if (id !== null && count === 0) return refusal("NO_SUCH_WRITE", "the outbox has no rejected write with this ID");
   return { type: "done", value: { count } };
 }
-
-const afterSome = (count: number, reply: TextReply): TextReply => ({
-  ...reply,
-  message: `${reply.message}, so only the first ${count} writes are pending again`,
-});
 
 function replyToError(error: unknown): OutboxReply {
   if (error instanceof NothingWritten) return unavailable(`the outbox can't store this: ${error.message}`);
