@@ -11,6 +11,7 @@
  *                          whose names have these words run: "" for all. --points P tries only about P values of n in each
  *   --slow-links           runs clusters on slow links with NATs and absent members, instead of the usual workloads and faults
  *   --guests               runs hubs with honest, slow and lying guests instead
+ *   --tenant-guests        runs hubs whose guests hold one database each instead
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
  *   --interactive          gives every seed the workloads for optimistic transactions
@@ -59,6 +60,7 @@ const { values, positionals } = parseArgs({
     "fault-points": { type: "string" },
     points: { type: "string" },
     guests: { type: "boolean", default: false },
+    "tenant-guests": { type: "boolean", default: false },
     "slow-links": { type: "boolean", default: false },
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
@@ -92,6 +94,7 @@ const overrides = {
   ...(faultPoints && { faultPoints }),
   hasSlowLinks: values["slow-links"],
   hasGuests: values.guests,
+  hasTenantGuests: values["tenant-guests"],
   replacesOften: values["replace-often"],
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
@@ -160,7 +163,8 @@ async function runRange(): Promise<boolean> {
       .join("\n"),
   );
   const missed = sometimes.filter((name) => coverage.count(name) === 0);
-  if (missed.length > 0 && !overrides.hasSlowLinks && !values.guests && !values.sql && !faultPoints)
+  const hasGuests = values.guests || values["tenant-guests"];
+  if (missed.length > 0 && !overrides.hasSlowLinks && !hasGuests && !values.sql && !faultPoints)
     console.log(`never reached: ${missed.join(", ")}`);
   console.log(
     `${seeds} seeds, ${operations} operations, ${entries} entries, ${simulated.toFixed(0)} simulated seconds in ${seconds.toFixed(0)} s ` +

@@ -16,6 +16,7 @@ import { EdgeRun } from "./edge/edge-run.ts";
 import type { Faults } from "./faults.ts";
 import { fillLeader } from "./full-leader.ts";
 import { GuestRun } from "./guests/guest-run.ts";
+import { TenantRun } from "./guests/tenant-run.ts";
 import type { Coverage } from "./harness/coverage.ts";
 import { watchNodes } from "./harness/node-watch.ts";
 import { watchServers } from "./harness/server-watch.ts";
@@ -108,6 +109,7 @@ export async function runSeed(
 ): Promise<SeedReport> {
   const sim = new Simulation(seed, trace);
   if (overrides.hasGuests === true) return reportOf(sim, new GuestRun(sim, inspector));
+  if (overrides.hasTenantGuests === true) return reportOf(sim, new TenantRun(sim, inspector));
   const run =
     overrides.hasSlowLinks === true
       ? new EdgeRun(sim, inspector)

@@ -152,6 +152,11 @@ test.each([
     { hasSlowLinks: true },
   ],
   ["guests follow their hub through faults, and liars do it no harm", "--guests", { hasGuests: true }],
+  [
+    "guests of one database hold only committed states of their own tenant",
+    "--tenant-guests",
+    { hasTenantGuests: true },
+  ],
 ])("simulated %s", async (_, flag, kind) => {
   const violations: SeedResult["violation"][] = [];
   const overrides = { ...quietly.overrides, ...kind };

@@ -24,6 +24,8 @@ export interface Procedure {
   readonly savedAs: RegExp | null;
   /** A file that the node has at some time, unless the events have led it into another procedure. */
   readonly passes: RegExp;
+  /** A text that no file may contain in the end. */
+  readonly forgets?: string;
   readonly keepsVote: boolean;
   readonly needsRepair: boolean;
   /** Leaves the disks on which the procedure begins with the node's next start. */
@@ -38,10 +40,10 @@ const guestFlags = ["-hub=wss://n1:4001", `-hub-token=${tokenFile}`, "-http-addr
 const settleMs = 5_000;
 
 /** Adds two rows, each on a page of its own, so that a mix of two databases shows. */
-async function sell(site: Site, host: Host, item: string): Promise<void> {
+async function sell(site: Site, host: Host, item: string, target = "/db/execute"): Promise<void> {
   const insert = `INSERT INTO sales VALUES('${item}', printf('%.3000c', '${item}'))`;
   await host.reachLeader();
-  await host.fetch("POST", "/db/execute", [insert, insert]);
+  await host.fetch("POST", target, [insert, insert]);
   await site.sim.sleep(settleMs);
 }
 
@@ -117,6 +119,29 @@ async function fallBehind(site: Site, flags: readonly string[]): Promise<void> {
   await hub.send("POST", "/erase", {}, settleMs);
 }
 
+/** The node is a guest of one database, whose token is replaced by one for another. */
+async function reassign(site: Site): Promise<void> {
+  const hub = site.host("n1");
+  const subject = site.host(subjectName);
+  const openShop = async (db: string, item: string): Promise<void> => {
+    await hub.fetch("POST", `/databases/${db}`);
+    await hub.fetch("POST", `/db/execute?db=${db}`, ["CREATE TABLE sales(item, note)"]);
+    for (const one of ["shared", item]) await sell(site, hub, one, `/db/execute?db=${db}`);
+    const token = await hub.fetch("POST", `/tokens/${db}`, { perms: ["replicate", "query", "execute"], db });
+    subject.put(tokenFile, JSON.parse(token).secret);
+  };
+  hub.start();
+  await hub.reachLeader();
+  await openShop("former", "lost");
+  subject.start(guestFlags);
+  await subject.reachLeader();
+  await subject.fetch("POST", "/db/execute", ["UPDATE sales SET note = upper(note)"]);
+  await site.sim.sleep(settleMs);
+  subject.node.kill();
+  subject.put("data/replaced.sqlite", "L".repeat(4096));
+  await openShop("next", "new");
+}
+
 const usual = { others: ["n1"], mayServe: [], savedAs: null, keepsVote: false, needsRepair: false } as const;
 
 const survivor = (position: string, moreEntries: number, passes: RegExp): Procedure => ({
@@ -168,6 +193,15 @@ export const procedures: readonly Procedure[] = [
   behind("guest", guestFlags),
   damaged("replica", replicaFlags),
   damaged("guest", guestFlags),
+  {
+    ...usual,
+    name: "reassigned-guest",
+    flags: guestFlags,
+    mayServe: ["old"],
+    passes: /^data\/raft\/reassigned$/,
+    forgets: "L".repeat(100),
+    prepare: reassign,
+  },
   {
     ...usual,
     name: "repair",

@@ -18,12 +18,11 @@ import { textOf } from "../sql/cluster.ts";
 import { Fleet, isSuccess, tokenFile } from "./fleet.ts";
 import { Liar } from "./liar.ts";
 import { liarTokens, lies, type Stage } from "./lies.ts";
+import { ownWriteMsMax, saleSql, sellInTransaction, waysToSell } from "./selling.ts";
 import { playThinLink } from "./thin-link.ts";
 
 const runMsMax = 3_600_000;
 const rounds = 3;
-/** A write on a guest waits this long for the guest's copy. */
-const ownWriteMsMax = 5_000;
 const commitMsMax = 1_000;
 /** The guests' budget, and the replies with which one of them exceeds it. */
 const unsentBytesMax = 24 << 20;
@@ -150,14 +149,10 @@ export class GuestRun {
   async #sell(node: SimulatedNode): Promise<boolean> {
     const fleet = this.#fleet;
     const sale = ++this.#lastSale;
-    const sql = `INSERT INTO sales VALUES (${sale})`;
     const startMs = this.#sim.nowMs;
     const reply = await this.#rng.pick([
-      () => fleet.send(node, "/db/execute", [sql]),
-      () => fleet.send(node, "/db/execute?queue&wait", [sql]),
-      () => fleet.send(node, "/db/request", [sql], { headers: { "idempotency-key": `sale-${sale}` } }),
-      () => fleet.send(node, "/v2/pipeline", { requests: [{ type: "execute", stmt: { sql } }, { type: "close" }] }),
-      () => (this.#isMeasuringLog ? fleet.send(node, "/db/execute", [sql]) : this.#transact(node, sql)),
+      ...waysToSell(fleet, node, sale),
+      () => (this.#isMeasuringLog ? fleet.send(node, "/db/execute", [saleSql(sale)]) : this.#transact(node, sale)),
     ])();
     this.#sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
     if (!isSuccess(reply)) return false;
@@ -169,16 +164,9 @@ export class GuestRun {
     return true;
   }
 
-  /** Takes the write lock only with its last request, so that a slow link delays no other write. */
-  async #transact(node: SimulatedNode, write: string): Promise<HttpReply> {
-    const send = (baton: string | null, ...texts: string[]) =>
-      this.#fleet.send(node, "/v2/pipeline", {
-        baton,
-        requests: texts.map((sql) => ({ type: "execute", stmt: { sql } })),
-      });
+  async #transact(node: SimulatedNode, sale: number): Promise<HttpReply> {
     this.#openTransactions++;
-    const begun = await send(null, "BEGIN");
-    const reply = isSuccess(begun) ? await send(JSON.parse(textOf(begun)).baton, write, "COMMIT") : begun;
+    const reply = await sellInTransaction(this.#fleet, node, sale);
     this.#openTransactions--;
     return reply;
   }

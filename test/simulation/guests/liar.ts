@@ -22,6 +22,8 @@ export class Liar {
   isClosed = false;
   lastId = 0;
   baton = "";
+  /** Gets both parts of every frame from the hub. */
+  hears: (bytes: Uint8Array) => void = () => undefined;
   readonly #writer: FrameWriter;
   /** By call ID. The hello counts as call 0. */
   readonly #waiting = new Map<number, (value: unknown) => void>();
@@ -64,6 +66,8 @@ export class Liar {
   }
 
   #read(head: Uint8Array, tail: Uint8Array): void {
+    this.hears(head);
+    this.hears(tail);
     const unpacked = unpackHead(head);
     const decoded = decodeCallFrame(unpacked.ok && unpacked.value);
     const frame = decoded.ok && "id" in decoded.value ? decoded.value : null;

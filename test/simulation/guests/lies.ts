@@ -35,6 +35,9 @@ export interface Stage {
   churn(): Promise<void>;
 }
 
+/** The stage of a liar whose tokens are bound to one database. */
+export type TenantStage = Pick<Stage, "fleet" | "rng" | "connect">;
+
 const plainOptions = [30_000, 0, "weak", 0, false, 1000, ...Array<boolean>(7).fill(false), 0];
 const insert = "INSERT INTO scratch VALUES (1)";
 
@@ -42,11 +45,11 @@ function sqlCall(endpoint: string, sql: string, write: HeadValue = null) {
   return { name: "statements", args: [endpoint, "text", ...plainOptions, write], body: Buffer.from(sql) } as const;
 }
 
-function callsOf({ fleet, rng }: Stage, { baton }: Liar): readonly FalseCall[] {
+function callsOf({ fleet, rng }: TenantStage, { baton }: Liar): readonly FalseCall[] {
   return falseCalls(rng, { term: fleet.term, index: fleet.machineOf(fleet.leader).commitIndex, baton });
 }
 
-async function callEverything(stage: Stage): Promise<void> {
+async function callEverything(stage: TenantStage): Promise<void> {
   const { fleet, rng } = stage;
   for (const token of ["copier", "reader", "limited", "writer"] as const) {
     const liar = await stage.connect(token);
@@ -186,6 +189,29 @@ async function forgeKeys({ fleet, connect, lastReceiptId }: Stage): Promise<void
     await write();
   }
 }
+
+/** Asks for the rows and pages of other databases, in the ways that work for a guest of all of them. */
+async function reachOut({ fleet, rng, connect }: TenantStage): Promise<void> {
+  const liar = await connect("writer");
+  const reads = ["SELECT a FROM owner", "SELECT data FROM sqlite_pages", "ATTACH 'shop' AS s; SELECT a FROM s.owner"];
+  for (const call of reads.map((sql) => sqlCall("query", sql)))
+    for (const choice of [[], ["shop", false], ["shop", true]])
+      await liar.call({ ...call, args: [...call.args, ...choice] }).answer();
+  for (const name of ["node-meta", "keep-capturing"] as const) await liar.call({ name, args: [] }).answer();
+  const value = await liar.call({ name: "follow", args: [null, 0, 0, 0, 0n, "ready"] }).answer();
+  const update = readValue("follow", value);
+  const offered = update.ok && update.value.news.type === "snapshot" ? update.value.news.snapshot : null;
+  for (const index of [offered?.index ?? 0, fleet.machineOf(fleet.leader).commitIndex]) {
+    await liar.call({ name: "snapshot-describe", args: [index, offered?.term ?? 0] }).answer();
+    for (const first of [1, oddNatural(rng, 70)])
+      await liar.call({ name: "snapshot-ask", args: [index, first, new Uint8Array(0)] }).answer();
+  }
+}
+
+export const tenantLies: Readonly<Record<string, (stage: TenantStage) => Promise<void>>> = {
+  "other databases": reachOut,
+  "false calls": callEverything,
+};
 
 export const lies: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   "false calls": callEverything,

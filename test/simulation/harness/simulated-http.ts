@@ -5,7 +5,7 @@ import { type Simulation, Violation } from "./simulation.ts";
 import type { Thread } from "./thread.ts";
 
 export interface HttpRequest {
-  readonly method: "GET" | "POST" | "DELETE";
+  readonly method: "GET" | "POST" | "PATCH" | "DELETE";
   /** Path and query. */
   readonly target: string;
   readonly headers?: Readonly<Record<string, string>>;

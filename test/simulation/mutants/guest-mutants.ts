@@ -2,6 +2,8 @@ import type { Mutant } from "./mutant.ts";
 
 const withGuests = { where: { voters: null, replicas: null, hasGuests: true }, seedsMax: 40 } as const;
 
+const withTenantGuests = { where: { voters: null, replicas: null, hasTenantGuests: true }, seedsMax: 20 } as const;
+
 export const guestMutants: readonly Mutant[] = [
   {
     name: "stop-forgets-kept-entries",
@@ -74,5 +76,21 @@ export const guestMutants: readonly Mutant[] = [
     from: "logBytesAfter(snapshot.index) > this.#heldBytesMax",
     to: "false",
     ...withGuests,
+  },
+  {
+    name: "guest-keeps-former-tenant",
+    about: "a device that gets a token for another database saves the former one as replaced.sqlite",
+    file: "src/core/cluster/copy/copy-scope.ts",
+    from: "granted !== null && granted === held.database",
+    to: "granted !== null",
+    ...withTenantGuests,
+  },
+  {
+    name: "bound-guest-learns-leader",
+    about: "a guest of one database may make the calls of any guest, one of which names the leader's address",
+    file: "src/core/server/guests/guest-calls.ts",
+    from: '"node-meta": hubMeta,',
+    to: '"node-meta": atLeader,',
+    ...withTenantGuests,
   },
 ];
