@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { type CallOptions, type CallResult, type HubConnection, NoNetwork } from "../../peers/transport/mod.ts";
-import type { CallArguments, CallName } from "../../peers/wire/mod.ts";
+import type { CallArguments, CallName, CallValues } from "../../peers/wire/mod.ts";
 
 export interface HubRoute {
   readonly connection: HubConnection;
@@ -9,6 +9,8 @@ export interface HubRoute {
   isConfirmed: boolean;
   /** Resolves when the copy has this entry, or after a short while. */
   awaitCopy(index: LogIndex): Promise<void>;
+  /** Resolves to whether the copy gets this entry in time, and over this connection. */
+  receives(index: LogIndex, waitMsMax: number): Promise<boolean>;
 }
 
 /** A guest's network. Every call goes to the hub, whichever member it is meant for, and Raft's messages go nowhere. */
@@ -39,12 +41,21 @@ export class HubNetwork extends NoNetwork {
     const result = await route.connection.call(name, args, options);
     const index = writtenIndexOf(result);
     if (index !== undefined) await route.awaitCopy(index);
-    return result;
+    return name === "read-index" && !(await mayRead(route, result, options.timeoutMs)) ? notReceived : result;
   }
 
   override close(): void {
     this.route?.connection.close("the node is stopping");
   }
+}
+
+const notReceived = { type: "unanswered", reason: "this guest's copy has not caught up with the hub" } as const;
+
+/** The next connection of a guest of one database may give a read's index to an older state, or never reach it. So the read must ask again. */
+async function mayRead(route: HubRoute, result: CallResult<CallName>, waitMsMax: number): Promise<boolean> {
+  if (result.type !== "answered" || route.connection.welcome?.database === null) return true;
+  const { index } = result.value as CallValues["read-index"];
+  return index === null || route.receives(index, waitMsMax);
 }
 
 const statementsIn = (args: CallArguments[CallName]): CallArguments["statements"] | null =>
