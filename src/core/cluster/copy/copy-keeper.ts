@@ -322,7 +322,7 @@ export class CopyKeeper {
         restart("reassignment");
         return "the token is for another database";
       case "refuse":
-        return `the token is for one database, but ${dataDir} holds all of them: stop this node and delete that directory, or give it a token without db`;
+        return `the token is for one database, but ${dataDir} has data of others: give this guest a token without db, or let it empty its outbox, stop it and delete that directory`;
     }
   }
 

@@ -9,8 +9,8 @@
  * directory with all databases is never deleted: it may be a fleet's last copy, and one wrong token must not destroy that.
  */
 import { type DatabaseIdentity, databaseIdentity, dataPaths } from "../../base/mod.ts";
-import { clearFiles, type Files, readText, replaceText } from "../../ports/mod.ts";
-import { removeDamagedData } from "../../storage/work/mod.ts";
+import { type Files, readText, replaceText } from "../../ports/mod.ts";
+import { deleteData, listSavedCopies } from "../../storage/work/mod.ts";
 import { markPaths } from "./marks.ts";
 
 export type CopyScope =
@@ -58,15 +58,14 @@ export function markReassigned(files: Files, dir: string, database: DatabaseIden
 
 /** Returns whether a directory without a copy has pages all the same: saved copies, or the beginning of a download. Throws FileError. */
 export function hasLeftovers(files: Files, dir: string): boolean {
-  const hasPages = (name: string): boolean =>
-    name === dataPaths.fetchFile || ["saved", "image"].includes(dataPaths.kindOf("", name) ?? "");
-  return files.list(dir).some(hasPages);
+  const hasPages = (name: string): boolean => name === dataPaths.fetchFile || dataPaths.kindOf("", name) === "image";
+  return files.list(dir).some(hasPages) || listSavedCopies(files, dir).length > 0;
 }
 
-/** Acts on the mark `reassigned`. Throws FileError. */
+/** Acts on the mark `reassigned`. The outbox stays, because the hub may not have its writes yet. Throws FileError. */
 export function deleteFormerDatabase(files: Files, dir: string): void {
-  clearFiles(files, dir, ["log", "spare", "checkpoint", "image", "vote", "replacement", "saved", "local"], "delete");
-  removeDamagedData(files, dir);
+  deleteData(files, dir);
+  for (const { name } of listSavedCopies(files, dir)) deleteData(files, `${dir}/${name}`);
   files.rename(markPaths.reassigned(dir), recordOf(dir));
   files.syncDir(`${dir}/raft`);
 }

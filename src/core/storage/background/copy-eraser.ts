@@ -6,7 +6,7 @@
  * checkpoints get their turn in between.
  */
 import { dataPaths } from "../../base/mod.ts";
-import { clearFiles, FileError, type FileHandle, isDiskFull } from "../../ports/mod.ts";
+import { FileError, type FileHandle, isDiskFull } from "../../ports/mod.ts";
 import type { DatabaseCommand, DatabaseCommandReply } from "../../sql/request/mod.ts";
 import { type Sqlite, SqliteCrash, textRows } from "../../sql/sqlite/mod.ts";
 import { carryOut, DatabaseRows, DefaultDatabasePages, erasureState, pageCleaner } from "../databases/mod.ts";
@@ -20,6 +20,7 @@ import {
   type CopyTask,
   type DirPorts,
   databaseHeaderBytes,
+  deleteData,
   readDatabaseHeader,
   setRollbackJournal,
 } from "../work/mod.ts";
@@ -74,8 +75,7 @@ export class CopyEraser {
 
   #delete(name: string, form: "file" | "directory"): void {
     const { files, dir } = this.#ports;
-    const kinds = ["log", "spare", "checkpoint", "image", "vote", "replacement", "saved", "local"] as const;
-    if (form === "directory") clearFiles(files, `${dir}/${name}`, kinds, "delete");
+    if (form === "directory") deleteData(files, `${dir}/${name}`);
     else files.remove(`${dir}/${name}`);
     files.syncDir(dir);
   }

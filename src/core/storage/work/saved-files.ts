@@ -1,5 +1,5 @@
 import { dataPaths, type LogIndex } from "../../base/mod.ts";
-import { FileError, type Files } from "../../ports/mod.ts";
+import { clearFiles, FileError, type Files } from "../../ports/mod.ts";
 
 /** A copy of the data that the node has given up. */
 export interface SavedCopy {
@@ -39,6 +39,11 @@ function pathsBelow(files: Files, dataDir: string, name: string): readonly strin
     if (error instanceof FileError) return null;
     throw error;
   }
+}
+
+/** Deletes every file that may have pages, in a data directory or in a saved copy of one. Throws FileError. */
+export function deleteData(files: Files, dir: string): void {
+  clearFiles(files, dir, ["log", "spare", "checkpoint", "image", "vote", "replacement", "saved", "local"], "delete");
 }
 
 /** Work on saved copies for the background thread (`CopyEraser`). */

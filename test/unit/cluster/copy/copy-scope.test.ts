@@ -33,7 +33,16 @@ test.each<[string, CopyScope, number | null, boolean, ScopeDecision]>([
 
 function directoryWith(...names: readonly string[]): FaultyFiles {
   const files = new FaultyFiles();
-  for (const dir of ["data", "data/raft", "data/log", "data/damaged", "data/damaged/log"]) files.makeDir(dir);
+  for (const dir of [
+    "data",
+    "data/raft",
+    "data/log",
+    "data/outbox",
+    "data/damaged",
+    "data/damaged/log",
+    "data/damaged-1",
+  ])
+    files.makeDir(dir);
   for (const name of names) files.put(`data/${name}`, new Uint8Array(8));
   return files;
 }
@@ -52,19 +61,20 @@ test.each([
   ["fetch.tmp", true],
   ["replaced.sqlite", true],
   ["image-1.sqlite", true],
+  ["damaged-1/db.sqlite", true],
+  ["outbox/1.log", false],
   ["hard-state", false],
 ])("whether %s may have pages: %s", (name, expected) => {
   expect(hasLeftovers(directoryWith(name), "data")).toBe(expected);
 });
 
-test("a reassigned guest deletes every file with pages, and keeps the operator's", () => {
+test("a reassigned guest deletes every file with pages, and keeps its outbox and the operator's files", () => {
   const names = ["db.sqlite", "replaced.sqlite", "replaced-1.sqlite", "replaced.new", "fetch.tmp", "image-2.patch"];
-  const paths = [...names, "log/1.log", "log/spare-2", "damaged/db.sqlite", "damaged/log/1.log"];
-  const files = directoryWith(...paths, "till.token");
+  const paths = [...names, "log/1.log", "log/spare-2", "damaged/db.sqlite", "damaged/log/1.log", "damaged-1/db.sqlite"];
+  const kept = ["till.token", "outbox/1.log"];
+  const files = directoryWith(...paths, ...kept);
   markReassigned(files, "data", null);
   deleteFormerDatabase(files, "data");
-  expect([...paths, "till.token", "raft/reassigned"].filter((path) => files.exists(`data/${path}`))).toEqual([
-    "till.token",
-  ]);
+  expect([...paths, ...kept, "raft/reassigned"].filter((path) => files.exists(`data/${path}`))).toEqual(kept);
   expect(readScope(files, "data")).toEqual(all);
 });
