@@ -1,7 +1,8 @@
 /** What an application can do on a guest of one database, and what it is told otherwise. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
-import { allRows, EmbeddedFleet, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
+import { administer, allRows, EmbeddedFleet, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { filesWith } from "../../support/guests.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -92,11 +93,67 @@ test("other tenants' writes cause no traffic, and a rename costs no pages", asyn
   expect(fleet.link.bytes).toBeLessThan(ballastBytes / 20);
 });
 
+test("a guest follows a long write as a whole, without a restart", async () => {
+  const { fleet, hub, hubToken, shop } = await startShops();
+  const series = (rows: number) => `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${rows})`;
+  await shop.exec(`CREATE TABLE big AS ${series(4_000)} SELECT 0 AS n, hex(randomblob(480)) FROM c`);
+  const till = await fleet.guest("till", { hubToken });
+  const sumOn = async (): Promise<unknown> => (await till.query("SELECT sum(n) AS n FROM big"))[0]?.n;
+  const sums = new Set([await sumOn()]);
+  let isRunning = true;
+  // Only a write that others wait for steps aside, and commits in pieces.
+  const written = shop.execute(`UPDATE big SET n = 1 WHERE (${series(3e6)} SELECT count(*) FROM c)`).finally(() => {
+    isRunning = false;
+  });
+  let otherWrites = 0;
+  for (; isRunning; otherWrites++) {
+    await hub.database("other").execute("INSERT INTO t VALUES(1)");
+    sums.add(await sumOn());
+  }
+  await written;
+  expect(otherWrites).toBeGreaterThan(2);
+  await expect.poll(async () => [...sums.add(await sumOn())]).toEqual([0, 4_000]);
+  expect(fleet.lines.join()).not.toContain("starts again");
+});
+
+test("a guest follows a database that is empty, and then loaded with pages of another size", async () => {
+  const { fleet, hub } = await startShops();
+  await hub.databases.create("new");
+  const till = await fleet.guest("till", { hubToken: await fleet.token(hub, "new", { db: "new" }) });
+  expect(await till.query("SELECT name FROM sqlite_schema")).toEqual([]);
+  await till.exec("CREATE TABLE t(x); INSERT INTO t VALUES('first')");
+  expect(await rowsOf(till)).toBe("first");
+  for (const pageBytes of [512, 65_536]) {
+    const path = fleet.path(`${pageBytes}.sqlite`);
+    const file = new DatabaseSync(path);
+    file.exec(`PRAGMA page_size = ${pageBytes}; PRAGMA auto_vacuum = FULL; CREATE TABLE t AS SELECT ${pageBytes} AS x`);
+    file.close();
+    await administer(hub, "/db/load?db=new", new Blob([readFileSync(path)]));
+    await shows(till, `${pageBytes}`);
+    await till.execute("INSERT INTO t VALUES('own')");
+    expect(await rowsOf(till)).toBe(`${pageBytes} own`);
+  }
+});
+
+test("the hub counts a guest's lag in changes of its own database", async () => {
+  const { fleet, hub, hubToken, shop } = await startShops();
+  await fleet.guest("till", { hubToken });
+  const listed = async (): Promise<unknown> =>
+    JSON.parse(await (await administer(hub, "/nodes?guests&ver=2")).text()).nodes[0].guests;
+  await expect.poll(listed).toMatchObject([{ db: "shop", lag_entries: 0, copying: false }]);
+  fleet.link.goOffline();
+  for (let left = 5; left > 0; left--) await hub.database("other").execute("INSERT INTO t VALUES(1)");
+  expect(await listed()).toMatchObject([{ lag_entries: 0, lag_ms: 0 }]);
+  await shop.execute("INSERT INTO t VALUES('hub')");
+  await expect.poll(listed).toMatchObject([{ lag_entries: 1, lag_ms: expect.toSatisfy((ms: number) => ms > 0) }]);
+  fleet.link.disconnect();
+});
+
 test("a directory with all databases refuses a token for one, and works again once it is deleted", async () => {
   const { fleet, shop, hubToken } = await startShops();
   const till = await fleet.guest("till");
   fleet.write("till.token", readFileSync(hubToken, "utf8"));
-  await reports(till, `${fleet.path("till")} holds all of them: stop this node and delete that directory`);
+  await reports(till, `${fleet.path("till")} has data of others: give this guest a token without db, or`);
   await expect(till.execute("INSERT INTO t VALUES('astray')")).rejects.toThrow();
   expect(await rowsOf(till)).toBe("old");
   await till.close();

@@ -325,7 +325,9 @@ export class TenantRun {
     clone.node.restore(original.node.disk.clone());
     clone.tenant = original.tenant;
     clone.node.start();
-    await this.#sellInVain();
+    // With two guests, a node may already know the states of the tenant when one of them connects again.
+    await this.#whileSelling(() => this.#failOver());
+    await this.#compare();
     await this.#reassign(clone, tenant);
   }
 
