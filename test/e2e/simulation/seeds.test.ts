@@ -150,17 +150,19 @@ test.each([
     "voters and an outbound-only replica on slow links transfer everything once, in bounded space",
     "--slow-links",
     { hasSlowLinks: true },
+    1,
   ],
-  ["guests follow their hub through faults, and liars do it no harm", "--guests", { hasGuests: true }],
+  ["guests follow their hub through faults, and liars do it no harm", "--guests", { hasGuests: true }, 1],
   [
     "guests of one database hold only committed states of their own tenant",
     "--tenant-guests",
     { hasTenantGuests: true },
+    2,
   ],
-])("simulated %s", async (_, flag, kind) => {
+])("simulated %s", async (_, flag, kind, countInCi) => {
   const violations: SeedResult["violation"][] = [];
   const overrides = { ...quietly.overrides, ...kind };
-  const count = isFullTier ? 2 : 1;
+  const count = isFullTier ? 2 * countInCi : countInCi;
   await runInProcess(program, { ...quietly, first: 4, count, stride: 1, overrides }, ({ violation }) => {
     violations.push(violation);
     return "go on";
