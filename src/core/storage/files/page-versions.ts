@@ -53,7 +53,7 @@ export class PageVersions {
     this.#log.restore(pgno, chain, this.baseFile(base), into, buffer);
   }
 
-  /** Returns the open base file of a snapshot. It is valid while the snapshot is pinned. Throws FileError. */
+  /** Returns the open base file of a snapshot. It is valid until `drops` changes. Throws FileError. */
   baseFile(base: BaseShape): BaseFile {
     const open = this.#bases.get(base.file);
     if (open !== undefined) return open;
