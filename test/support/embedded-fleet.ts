@@ -87,6 +87,6 @@ export class EmbeddedFleet {
 export async function administer(hub: Database, path: string, body?: string | Blob, method = "POST"): Promise<Blob> {
   const headers = { Authorization: `Bearer ${adminToken}` };
   const response = await hub.fetch(path, { headers, ...(body !== undefined && { method, body }) });
-  expect(response.ok ? "" : await response.text()).toBe("");
+  expect(response.ok ? "" : `${response.status} ${await response.text()}`).toBe("");
   return response.blob();
 }

@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { serialize } from "node:v8";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   createHasher,
   type DatabaseIdentity,
@@ -7,6 +8,7 @@ import {
   present,
   term,
 } from "../../../../src/core/base/mod.ts";
+import { SnapshotPages } from "../../../../src/core/storage/files/mod.ts";
 import { EntryKind, placeWireEntry, restoreWireEntry, verifyWireEntry } from "../../../../src/core/storage/log/mod.ts";
 import { decodePageChunk, pageHash, pagesPerChunk } from "../../../../src/core/storage/pages/mod.ts";
 import type { LooseEntry, MapNews, MappedShape, MapReport, MapRound } from "../../../../src/core/storage/work/mod.ts";
@@ -199,6 +201,22 @@ test("a change takes one round while a large database is being scanned, which mi
   await hub.settle();
   expect(hub.heard.get("large")).toEqual(["snapshot", "entry", "snapshot"]);
   await hub.expectCopyOf("large");
+});
+
+test("a small write to a large database reads a few pages, and its report doesn't grow with the database", async () => {
+  const hub = await Hub.start();
+  await hub.create("large", ...tenantSchema, addItems("large", 200, 40_000), "DELETE FROM items WHERE id % 2 = 0");
+  await hub.map("large");
+  await hub.settle();
+  expect(hub.copies.get(0)?.shape.pageCount).toBeGreaterThan(1_900);
+  await hub.run("large", "INSERT INTO extra VALUES(1)");
+  const readPage = vi.spyOn(SnapshotPages.prototype, "readPage");
+  onTestFinished(() => readPage.mockRestore());
+  const report = await hub.round();
+  expect(hub.heard.get("large")).toEqual(["snapshot", "entry"]);
+  expect(readPage.mock.calls.length).toBeGreaterThan(0);
+  expect(readPage.mock.calls.length).toBeLessThan(50);
+  expect(serialize(report).length).toBeLessThan(600);
 });
 
 test("a map ends with its database's name, and doesn't pass to the next holder of that name", async () => {
