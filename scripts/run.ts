@@ -17,6 +17,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "outbox",
     "scan",
     "sweep",
+    "tenant-guests",
     "tenants",
     "tokens",
     "transactions",

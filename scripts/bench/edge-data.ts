@@ -1,5 +1,6 @@
-/** The data of the benchmarks `edge`, `fleet` and `guests`. */
+/** The data of the benchmarks `edge`, `fleet`, `guests` and `tenant-guests`. */
 import { setTimeout as pause } from "node:timers/promises";
+import { adminToken } from "../../test/support/cluster-key.ts";
 import type { MemberProcess } from "../../test/support/cluster-process.ts";
 import { execute, queryNumber } from "../../test/support/http-calls.ts";
 
@@ -20,3 +21,17 @@ export async function shows(node: MemberProcess, sql: string, expected: number, 
   }
   return false;
 }
+
+/** Makes a request that must succeed. It is a GET unless it has a body. */
+export async function askAsAdmin<T>(hub: MemberProcess, path: string, body?: unknown): Promise<T> {
+  const headers = { authorization: `Bearer ${adminToken}`, "content-type": "application/json" };
+  const sent = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
+  const response = await fetch(hub.url + path, { headers, ...sent });
+  const text = await response.text();
+  if (!response.ok || text.includes('"error"')) throw new Error(`${path}: ${text}`);
+  return JSON.parse(text);
+}
+
+/** Creates a token for a guest of the database `db`, or of all databases. */
+export const guestSecret = async (hub: MemberProcess, name: string, db?: string): Promise<string> =>
+  (await askAsAdmin<{ secret: string }>(hub, `/tokens/${name}`, { perms: ["replicate"], db })).secret;

@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { adminToken, clusterKey } from "../../test/support/cluster-key.ts";
+import { clusterKey } from "../../test/support/cluster-key.ts";
 import { ClusterProcess } from "../../test/support/cluster-process.ts";
 import { compileIfOld } from "../../test/support/compiled-program.ts";
 import { runtimeNamed } from "../../test/support/server-process.ts";
-import { productsSql, shows } from "./edge-data.ts";
+import { askAsAdmin, guestSecret, productsSql, shows } from "./edge-data.ts";
 import type { FleetOrder, FleetReport } from "./light-guests.ts";
 import { startMeteredProxy } from "./metered-proxy.ts";
 import { markdown, median, short } from "./report.ts";
@@ -49,19 +49,7 @@ function note(name: string, result: string): void {
   console.error(`${name}: ${result}`);
 }
 
-async function ask<T>(path: string, body?: unknown): Promise<T> {
-  const headers = { authorization: `Bearer ${adminToken}`, "content-type": "application/json" };
-  const sent = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
-  const response = await fetch(hub.url + path, { headers, ...sent });
-  const text = await response.text();
-  if (!response.ok || text.includes('"error"')) throw new Error(`${path}: ${text}`);
-  return JSON.parse(text);
-}
-
-const createToken = async (name: string): Promise<string> =>
-  (await ask<{ secret: string }>(`/tokens/${name}`, { perms: ["replicate"] })).secret;
-
-const currentTerm = (): Promise<number> => ask("/status?key=store.raft.term");
+const currentTerm = (): Promise<number> => askAsAdmin(hub, "/status?key=store.raft.term");
 
 let writeCount = 0;
 
@@ -69,7 +57,7 @@ async function write(...others: readonly string[]): Promise<{ index: number; uni
   const unixMs = Date.now();
   const startedMs = performance.now();
   const statements = [...others, `UPDATE counter SET writes = ${++writeCount}`];
-  const { raft_index: index } = await ask<{ raft_index: number }>("/db/execute?raft_index", statements);
+  const { raft_index: index } = await askAsAdmin<{ raft_index: number }>(hub, "/db/execute?raft_index", statements);
   return { index, unixMs, tookMs: performance.now() - startedMs };
 }
 
@@ -111,12 +99,12 @@ async function trafficOf(work: () => Promise<unknown>): Promise<number> {
 
 async function measureFleet(): Promise<void> {
   const secrets: string[] = [];
-  while (secrets.length < guestCount) secrets.push(await createToken(`light-${secrets.length}`));
+  while (secrets.length < guestCount) secrets.push(await guestSecret(hub, `light-${secrets.length}`));
   await writeSteadily();
   const alone = await writeSteadily();
   for (let nth = 0; nth < Number(values.real); nth++) {
     const tokenFile = join(tempDir, `${nth}.token`);
-    writeFileSync(tokenFile, await createToken(`real-${nth}`));
+    writeFileSync(tokenFile, await guestSecret(hub, `real-${nth}`));
     const device = await devices.add(runtime);
     await device.start(["-hub", proxy.url, "-hub-token", tokenFile, "-hub-ca-cert", proxy.caFile]);
   }

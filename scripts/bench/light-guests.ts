@@ -1,4 +1,4 @@
-/** A child process of the benchmark `guests`, with many guests that speak the real protocol but store nothing. */
+/** A child process of the benchmarks `guests` and `tenant-guests`, with many guests that speak the real protocol but store nothing. */
 import { setTimeout as pause } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { build, createHasher, logIndex, present, term } from "../../src/core/base/mod.ts";
@@ -16,6 +16,14 @@ import { ports } from "../../src/runtime/node/ports.ts";
 export interface FleetOrder {
   readonly urls: readonly string[];
   readonly secrets: readonly string[];
+  /** Takes each snapshot without asking for its pages. */
+  readonly skipsPages?: boolean;
+}
+
+/** Totals for all guests, which are the answer to the message `count`. */
+export interface FleetCounts {
+  copies: number;
+  entryBytes: number;
 }
 
 /** Sent whenever the last guest has got another entry. */
@@ -26,7 +34,8 @@ export interface FleetReport {
 
 const hasher = await createHasher();
 const limit = { timeoutMs: 300_000 };
-/** The database's checksum after an entry, so that only the first guest to get that entry has to decode it. */
+const counts: FleetCounts = { copies: 0, entryBytes: 0 };
+/** The checksum after an entry of the hub's own log, so that only the first guest to get that entry has to decode it. */
 const checksums = new Map<number, bigint>();
 
 function checksumAfter(body: Uint8Array, before: bigint): bigint {
@@ -40,14 +49,19 @@ function checksumAfter(body: Uint8Array, before: bigint): bigint {
 }
 
 /** Downloads every page. Returns what the copy changes in the guest's position, which is nothing if it fails. */
-async function copy(hub: HubConnection, { index, term }: Snapshot): Promise<Partial<GuestPosition>> {
+async function copy(
+  hub: HubConnection,
+  { index, term }: Snapshot,
+  skipsPages: boolean,
+): Promise<Partial<GuestPosition>> {
   const described = await hub.call("snapshot-describe", { index, term }, limit);
   if (described.type !== "answered") return {};
   const { pageCount, pageSize, checksum, membership } = described.value;
-  for (let first = 1; first <= pageCount; first += pagesPerChunk(pageSize)) {
+  for (let first = 1; first <= pageCount && !skipsPages; first += pagesPerChunk(pageSize)) {
     const chunk = await hub.call("snapshot-ask", { index, ask: { first, hashes: new BigUint64Array(0) } }, limit);
     if (chunk.type !== "answered") return {};
   }
+  counts.copies++;
   const stored = decodeConfiguration(present(membership, "a snapshot names the members").body);
   return { index, term, checksum, clusterId: stored.ok ? stored.value.clusterId : null };
 }
@@ -63,7 +77,7 @@ class LightGuest {
   };
   #spreadMs = 0;
 
-  async run(secret: string, urls: readonly string[]): Promise<never> {
+  async run(secret: string, { urls, skipsPages = false }: FleetOrder): Promise<never> {
     for (let [url = ""] = urls; ; url = urls[Math.floor(Math.random() * urls.length)] ?? "") {
       const hub = new HubConnection(
         { ...ports, hasher },
@@ -75,7 +89,7 @@ class LightGuest {
         },
       );
       await hub.call("follow", { ...this.position, state: "busy" }, limit);
-      while (await this.#follow(hub));
+      while (await this.#follow(hub, skipsPages));
       hub.close("it has failed");
       // A load balancer would have tried another node at once.
       if (hub.ending?.reason.startsWith("dial tcp") === true) continue;
@@ -84,17 +98,18 @@ class LightGuest {
   }
 
   /** Returns whether the hub has answered. */
-  async #follow(hub: HubConnection): Promise<boolean> {
+  async #follow(hub: HubConnection, skipsPages: boolean): Promise<boolean> {
     const result = await hub.call("follow", this.position, limit);
     if (result.type !== "answered") return false;
     const { news, term: currentTerm, isOtherHistory, redialSpreadMs } = result.value;
     if (isOtherHistory) throw new Error(`the hub denies entry ${this.position.index}`);
     this.#spreadMs = redialSpreadMs;
-    if (news.type === "snapshot") this.position = { ...this.position, ...(await copy(hub, news.snapshot)) };
+    if (news.type === "snapshot") this.position = { ...this.position, ...(await copy(hub, news.snapshot, skipsPages)) };
     if (news.type !== "entries" || !(result.body instanceof Uint8Array)) return true;
     const index = lastOf(news.entries);
     const checksum = checksums.get(index) ?? checksumAfter(result.body, this.position.checksum);
-    checksums.set(index, checksum);
+    if (result.value.hub === undefined) checksums.set(index, checksum);
+    counts.entryBytes += result.body.length;
     this.position = {
       ...this.position,
       currentTerm,
@@ -107,10 +122,11 @@ class LightGuest {
 }
 
 process.on("disconnect", () => process.exit());
-process.once("message", ({ urls, secrets }: FleetOrder) => {
-  const guests = secrets.map((secret) => {
+process.on("message", (message) => message === "count" && process.send?.(counts));
+process.once("message", (order: FleetOrder) => {
+  const guests = order.secrets.map((secret) => {
     const guest = new LightGuest();
-    void guest.run(secret, urls);
+    void guest.run(secret, order);
     return guest;
   });
   let reported = 0;
