@@ -83,7 +83,8 @@ test("any member lists the guests of all members, and a device that is switched 
 test("a hub tells a guest why it is refused, counts that, and logs it once without the secret", async () => {
   const hub = (await startCluster(["bun"], [...clusterKeyFlags(), "-http-conns-max", "16"])).node(1);
   await asAdmin(hub, "/databases/acme", {});
-  await expect(guestSecret(hub, "tenant", { db: "acme" })).rejects.toThrow("can't have db");
+  const defaultOnly = { perms: ["replicate", "query"], db: "(default)", tables: { "*": ["read"] } };
+  await expect(guestSecret(hub, "tenant", defaultOnly)).rejects.toThrow("can't be bound to it");
   const tenant = await guestSecret(hub, "tenant", { perms: ["all"], db: "acme" });
   const reader = await guestSecret(hub, "reader", { perms: ["query", "backup"] });
   const till = await guestSecret(hub, "till");

@@ -42,6 +42,20 @@ test("named databases are stored in sqlite_databases and sqlite_pages in the for
   ]);
 });
 
+test("a database of an early release gets a lasting identity with its first token for a guest", () => {
+  engine.create("a");
+  engine.connection.run("UPDATE sqlite_databases SET settings = NULL");
+  const settingsAfter = (name: string, perms: string): unknown => {
+    const token = { name, hash: name.repeat(64), db: "a", perms, expires: null, subject: null, seal: "0".repeat(64) };
+    expect(engine.command({ type: "add-token", token })).toContain("hasNewToken");
+    return engine.values(undefined, "SELECT settings FROM sqlite_databases");
+  };
+  expect(settingsAfter("1", "query")).toEqual([[null]]);
+  const identified = settingsAfter("2", "replicate");
+  expect(identified).toEqual([[expect.stringMatching(/^\{"identity":-\d+\}$/)]]);
+  expect(settingsAfter("3", "replicate")).toEqual(identified);
+});
+
 test("a full page of a named database occupies only one page of the default database", () => {
   engine.create("a");
   engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES(randomblob(4000000))");
