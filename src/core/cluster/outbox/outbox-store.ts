@@ -61,8 +61,11 @@ export class OutboxStore {
       if (type === "rejected") continue;
       const file = new PendingFile(this.#disk, source);
       this.#files.push(file);
-      await this.#rejected.forget(await file.load());
+      const repeated = await file.load();
       const through = settled.get(source.secret) ?? 0;
+      // A killed process may have written its part of a move without syncing it.
+      if (repeated.length > 0 || through > 0) await file.sync();
+      await this.#rejected.forget(repeated);
       if (through > 0) await file.settle(await file.read(({ position }) => position < through), "synced");
     }
     await this.#removeFinished();

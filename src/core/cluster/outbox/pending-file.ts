@@ -96,6 +96,10 @@ export class PendingFile {
     this.#pendingOffset = Math.min(this.sizeBytes, this.#pendingOffset + (entries.at(-1)?.end ?? 0));
   }
 
+  sync(): Promise<void> {
+    return this.#disk.markDone(this.#name, [], "synced");
+  }
+
   remove(): Promise<void> {
     return this.#disk.remove(this.#name);
   }

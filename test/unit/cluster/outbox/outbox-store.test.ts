@@ -57,10 +57,12 @@ const steps: [run: (store: OutboxStore) => Promise<unknown>, pending: string, re
   [(store) => store.close(), "deb", ""],
 ];
 
-test.each(["a power cut", "a killed process"])("after %s, each write is in exactly one place", async (fault) => {
+const faults = ["a power cut", "a killed process", "a killed process, a restart and a power cut"];
+
+test.each(faults)("after %s, each write is in exactly one place", async (fault) => {
   let interruptions = 0;
   for (let failAt = 1, isWhole = false; !isWhole; failAt++) {
-    for (let seed = 0; seed < (fault === "a power cut" ? 20 : 1); seed++) {
+    for (let seed = 0; seed < (fault === "a killed process" ? 1 : 20); seed++) {
       const rng = new Rng(seed, `${failAt}`);
       const files = new FaultyFiles();
       const store = await openStore(files, rng);
@@ -77,8 +79,9 @@ test.each(["a power cut", "a killed process"])("after %s, each write is in exact
         doneCount++;
       }
       isWhole = doneCount === steps.length;
-      if (fault === "a power cut") files.crash(rng.random);
       files.failAt = Number.POSITIVE_INFINITY;
+      if (fault.includes("restart")) await openStore(files, rng);
+      if (fault.includes("power cut")) files.crash(rng.random);
       const { pending, rejected } = await placesOf(await openStore(files, rng));
       const [before, after = before] = [steps[doneCount - 1], steps[doneCount]];
       const lettersOf = (step: typeof before): string => (step === undefined ? "" : step[1] + step[2]);
