@@ -97,19 +97,15 @@ export class OutboxSender {
 
   /** Turns the writes of all held lanes into rejected ones. Returns their number. */
   rejectHeld(): Promise<number> {
-    const rejectAll = async (store: OutboxStore): Promise<number> => {
-      const held = [...store.lanes].flatMap(([name, files]) => (this.#lanes.get(name)?.state.isHeld ? files : []));
+    const { keeper } = this.#options;
+    return this.#inTurn(async () => {
+      const held = await keeper.run((store) =>
+        [...store.lanes].flatMap(([name, files]) => (this.#lanes.get(name)?.state.isHeld ? files : [])),
+      );
       let count = 0;
-      for (const file of held) {
-        const rejections = Array.from({ length: file.pendingCount }, (_, nth) => ({
-          position: file.settledCount + nth,
-          error: heldError,
-        }));
-        count += (await store.settle(file, file.count, rejections)).length;
-      }
+      for (const { source } of held) count += await keeper.run((store) => rejectAll(store, source));
       return count;
-    };
-    return this.#inTurn(() => this.#options.keeper.run(rejectAll));
+    });
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -191,9 +187,21 @@ export class OutboxSender {
   }
 }
 
+/** Returns the number of writes that the file had pending. */
+async function rejectAll(store: OutboxStore, source: Source): Promise<number> {
+  const file = store.fileOf(source);
+  if (file === null) return 0;
+  const rejections = Array.from({ length: file.pendingCount }, (_, nth) => ({
+    position: file.settledCount + nth,
+    error: heldError,
+  }));
+  return (await store.settle(file, file.count, rejections)).length;
+}
+
 /** Returns null if the lane has no pending writes. */
 async function readBatch(store: OutboxStore, lane: string, bytesMax: number): Promise<Batch | null> {
-  const [file, ...later] = store.lanes.get(lane) ?? [];
+  const files = store.lanes.get(lane) ?? [];
+  const [file] = files;
   if (file === undefined) return null;
   const after = file.settledCount;
   const fitting = await file.read(
@@ -202,7 +210,7 @@ async function readBatch(store: OutboxStore, lane: string, bytesMax: number): Pr
   const format = formatOf(fitting[0]);
   const otherAt = fitting.findIndex((entry) => formatOf(entry) !== format);
   const entries = otherAt < 0 ? fitting : fitting.slice(0, otherAt);
-  const isLast = later.length === 0 && entries.length === file.pendingCount;
+  const isLast = files.length === 1 && entries.length === file.pendingCount;
   return { source: file.source, after, format, entries, isLast };
 }
 

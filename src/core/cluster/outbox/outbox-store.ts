@@ -7,6 +7,7 @@
  * A write moves between pending and rejected in two steps: it is first synced in its new place, and then taken out of the old one. The new
  * place names the old one, so that `open` can finish the move. Nobody sees a write in both places, and can thus have it applied twice.
  */
+import { takeOut } from "../../base/mod.ts";
 import type { OutboxCounts, OutboxTarget } from "../../peers/wire/mod.ts";
 import { type Entropy, randomHex } from "../../ports/mod.ts";
 import type { Rejection } from "../../sql/request/mod.ts";
@@ -14,7 +15,7 @@ import { laneOf, parseName, type Source, type WritePlace, writeIdOf } from "./fi
 import { asNothingWritten, NothingWritten, type OutboxDisk } from "./outbox-disk.ts";
 import { PendingFile } from "./pending-file.ts";
 import type { Content } from "./records.ts";
-import { type RejectedWrite, RejectedWrites } from "./rejected-writes.ts";
+import { type RejectedName, type RejectedWrite, RejectedWrites } from "./rejected-writes.ts";
 
 /** A file gets no more writes beyond this size, because it is read as a whole and deleted as a whole. */
 const fileBytesMax = 1024 * 1024;
@@ -35,6 +36,7 @@ export class OutboxStore {
   readonly #rejected: RejectedWrites;
   /** Oldest first. */
   #files: PendingFile[] = [];
+  readonly #lanes = new Map<string, PendingFile[]>();
   /** For each lane, the file to which this store appends. */
   readonly #own = new Map<string, PendingFile>();
   #lastNumber = 0;
@@ -51,7 +53,7 @@ export class OutboxStore {
     await files.call("makeDir", dir);
     // What a killed process has renamed or removed may not be durable yet.
     await this.#disk.syncDir();
-    const names = (await files.call("list", dir)).flatMap((text) => parseName(text) ?? []);
+    const names = (await files.call("list", dir)).toSorted().flatMap((text) => parseName(text) ?? []);
     const rejectedNames = names.filter((name) => name.type === "rejected");
     const damagedCount = await this.#rejected.load(rejectedNames);
     if (damagedCount > 0) log(`damage on the disk has destroyed ${damagedCount} rejected writes`);
@@ -67,6 +69,7 @@ export class OutboxStore {
       if (repeated.length > 0 || through > 0) await file.sync();
       await this.#rejected.forget(repeated);
       if (through > 0) await file.settle(await file.read(({ position }) => position < through), "synced");
+      this.#enqueue(file);
     }
     await this.#removeFinished();
   }
@@ -87,10 +90,23 @@ export class OutboxStore {
 
   /** The files with pending writes, oldest first, by lane. */
   get lanes(): ReadonlyMap<string, readonly PendingFile[]> {
-    return Map.groupBy(
-      this.#files.filter((file) => file.pendingCount > 0),
-      (file) => laneOf(file.source.target),
-    );
+    return this.#lanes;
+  }
+
+  /** Takes the newest file of its lane. */
+  #enqueue(file: PendingFile): void {
+    const name = laneOf(file.source.target);
+    const lane = this.#lanes.get(name) ?? [];
+    if (file.pendingCount === 0 || lane.at(-1) === file) return;
+    lane.push(file);
+    this.#lanes.set(name, lane);
+  }
+
+  #dequeue(file: PendingFile): void {
+    const name = laneOf(file.source.target);
+    const lane = this.#lanes.get(name) ?? [];
+    takeOut(lane, file);
+    if (lane.length === 0) this.#lanes.delete(name);
   }
 
   /** Durably adds the first of these writes, and as many more as fit into its file. Returns their IDs. */
@@ -106,10 +122,13 @@ export class OutboxStore {
       roomBytes -= write.note.length + write.body.length;
     }
     const first = file.count;
-    await file.append(fitting).catch((error) => {
+    await file.append(fitting).catch(async (error) => {
       this.#own.delete(laneOf(target));
+      // An empty file that stays is removed by the next start.
+      if (error instanceof NothingWritten) await this.#removeFinished().catch(() => undefined);
       throw error;
     });
+    this.#enqueue(file);
     return fitting.map((_, nth) => writeIdOf(file.source, first + nth));
   }
 
@@ -133,18 +152,30 @@ export class OutboxStore {
     const errors = new Map(rejections.map(({ position, error }) => [position, error]));
     const entries = await file.read(({ position }) => position < through);
     const writes = entries.flatMap(({ position, state, body }) => {
-      const error = errors.get(position) ?? (state === "damaged" ? damagedError : null);
-      return error === null ? [] : { position, error, body: body.length === 0 ? lostBody : body };
+      if (state === "damaged")
+        return { position, error: damagedError, isDamaged: true, body: body.length === 0 ? lostBody : body };
+      const error = errors.get(position);
+      return error === undefined ? [] : { position, error, body };
     });
     if (writes.length > 0) await this.#rejected.keep(file.source, file.settledCount + entries.length, writes);
     // The hub would report a rejection again, even after it has been sent again or forgotten.
     await file.settle(entries, writes.length > 0 ? "synced" : "unsynced");
+    if (file.pendingCount === 0) this.#dequeue(file);
     await this.#removeFinished();
     return writes;
   }
 
   rejectedFrom(place: WritePlace): AsyncIterable<readonly RejectedWrite[]> {
     return this.#rejected.from(place);
+  }
+
+  /** The files that have rejected writes now, oldest first. */
+  get rejectedFiles(): readonly RejectedName[] {
+    return this.#rejected.files.map(({ name }) => name);
+  }
+
+  rejectedIn(name: RejectedName): Promise<readonly RejectedWrite[]> {
+    return this.#rejected.writesIn(name);
   }
 
   /** Makes rejected writes pending again, under new IDs, which it returns. */
@@ -159,12 +190,14 @@ export class OutboxStore {
     return ids;
   }
 
-  /** Forgets one rejected write, or all if `id` is null. Returns how many there were. */
-  async forget(id: string | null): Promise<number> {
-    if (id !== null) return this.#rejected.forget([id]);
-    const { rejected } = this.counts;
-    await this.#rejected.forgetAll();
-    return rejected;
+  /** Forgets a rejected write. Returns 0 if there is none with this ID, and otherwise 1. */
+  forget(id: string): Promise<number> {
+    return this.#rejected.forget([id]);
+  }
+
+  /** Forgets the rejected writes of these files. Returns how many there were. */
+  forgetFiles(names: readonly RejectedName[]): Promise<number> {
+    return this.#rejected.forgetFiles(names);
   }
 
   /** Ends all appending, so that an outbox without writes leaves no file. */

@@ -18,6 +18,10 @@ const pageLength = { usual: 100, max: 1_000 } as const;
 /** A page of rejected writes ends once its bodies have this size. */
 const pageBytesMax = 4 * 1024 * 1024;
 const flushMsMax = 3_600_000;
+/** So many files of rejected writes are removed with one sync. */
+const forgottenFilesMax = 100;
+/** A stop waits no longer for a disk that hangs. The writes that it leaves were not confirmed. */
+const closeMsMax = 10_000;
 const firstPlace: WritePlace = { number: 0, position: 0 };
 
 export interface OutboxOptions {
@@ -44,6 +48,12 @@ interface Arrival {
   readonly body: Uint8Array;
   resolve(reply: OutboxReply): void;
 }
+
+const noSuchWrite = refusal("NO_SUCH_WRITE", "the outbox has no rejected write with this ID");
+const damagedWrite = refusal(
+  "INVALID_REQUEST",
+  "this write is damaged, so its values may be wrong: check its body, add it anew, and forget this one",
+);
 
 const decoder = new TextDecoder();
 
@@ -82,9 +92,12 @@ export class Outbox {
     return this.#serve(call).catch(replyToError);
   }
 
-  /** Resolves when all writes that have arrived are stored. */
-  close(): Promise<void> {
-    return this.#keeper.close();
+  /** Resolves when all writes that have arrived are stored, or the disk seems to hang. */
+  async close(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancelTimer = this.#options.ports.timers.after(closeMsMax, resolve);
+    await Promise.race([this.#keeper.close(), promise]);
+    cancelTimer();
   }
 
   async #serve(call: OutboxCall): Promise<OutboxReply> {
@@ -96,12 +109,38 @@ export class Outbox {
       case "flush":
         return this.#flush(call.timeoutMs);
       case "forget":
-        return countReply(await this.#keeper.run((store) => store.forget(call.id)), call.id);
+        return this.#forget(call.id);
       case "resend":
-        return this.#keeper.run((store) => resend(store, call.id));
+        return this.#resend(call.id);
       case "reject-held":
-        return countReply(await this.#sender.rejectHeld(), null);
+        return countReply(await this.#sender.rejectHeld());
     }
+  }
+
+  /** Works on all rejected writes in many operations, so that new writes don't have to wait for its end. So does `#resend`. */
+  async #forget(id: string | null): Promise<OutboxReply> {
+    const keeper = this.#keeper;
+    if (id !== null) return (await keeper.run((store) => store.forget(id))) === 0 ? noSuchWrite : countReply(1);
+    const names = await keeper.run((store) => store.rejectedFiles);
+    let count = 0;
+    for (let from = 0; from < names.length; from += forgottenFilesMax)
+      count += await keeper.run((store) => store.forgetFiles(names.slice(from, from + forgottenFilesMax)));
+    return countReply(count);
+  }
+
+  /** Each write stays with its database, so that no tenant gets the writes of the device's former one. */
+  async #resend(id: string | null): Promise<OutboxReply> {
+    const keeper = this.#keeper;
+    if (id !== null) return keeper.run((store) => resendOne(store, id));
+    let count = 0;
+    for (const name of await keeper.run((store) => store.rejectedFiles)) {
+      const ids = await keeper.run(async (store) => {
+        const sound = (await store.rejectedIn(name)).filter(({ isDamaged }) => !isDamaged);
+        return store.resend(name.source.target, sound);
+      });
+      count += ids.length;
+    }
+    return countReply(count);
   }
 
   #add(database: string | undefined, body: Uint8Array): Promise<OutboxReply> {
@@ -184,18 +223,13 @@ export class Outbox {
   }
 }
 
-/** Each write stays with its database, so that no tenant gets the writes of the device's former one. */
-async function resend(store: OutboxStore, id: string | null): Promise<OutboxReply> {
-  const from = id === null ? firstPlace : placeOf(id);
-  if (from === null) return countReply(0, id);
-  let count = 0;
-  for await (const all of store.rejectedFrom(from)) {
-    const writes = id === null ? all : all.filter((write) => write.id === id);
-    const [first] = writes;
-    if (first !== undefined) count += (await store.resend(first.source.target, writes)).length;
-    if (id !== null) break;
-  }
-  return countReply(count, id);
+async function resendOne(store: OutboxStore, id: string): Promise<OutboxReply> {
+  const place = placeOf(id);
+  const [write] = place === null ? [] : (await pageOf(store.rejectedFrom(place), 1)).writes;
+  if (write?.id !== id) return noSuchWrite;
+  if (write.isDamaged) return damagedWrite;
+  await store.resend(write.source.target, [write]);
+  return countReply(1);
 }
 
 /** Returns the first arrivals, as far as they fit. */
@@ -230,10 +264,7 @@ const rowOf = ({ id, source: { target }, error, body }: RejectedWrite): Rejected
   body: decoder.decode(body),
 });
 
-function countReply(count: number, id: string | null): OutboxReply {
-  if (id !== null && count === 0) return refusal("NO_SUCH_WRITE", "the outbox has no rejected write with this ID");
-  return { type: "done", value: { count } };
-}
+const countReply = (count: number): OutboxReply => ({ type: "done", value: { count } });
 
 function replyToError(error: unknown): OutboxReply {
   if (error instanceof NothingWritten) return unavailable(`the outbox can't store this: ${error.message}`);

@@ -1,9 +1,14 @@
-import { joinBytes } from "../../base/mod.ts";
+import { joinBytes, partitionPoint, present } from "../../base/mod.ts";
 import type { Rejection } from "../../sql/request/mod.ts";
 import { type FileName, placeOf, type Source, type WritePlace, writeIdOf } from "./file-names.ts";
 import { asNothingWritten, type OutboxDisk } from "./outbox-disk.ts";
 
-export interface RejectedWrite extends Rejection {
+interface Note extends Rejection {
+  /** Set if the body is not what was added. */
+  readonly isDamaged?: boolean;
+}
+
+export interface RejectedWrite extends Note {
   readonly id: string;
   readonly source: Source;
   readonly body: Uint8Array;
@@ -27,7 +32,7 @@ const reaches = ({ name }: RejectedFile, { number, position }: WritePlace): bool
 
 /**
  * The writes that the hub has rejected, in the order in which they were added. Each answer that has some gets a file, which appears
- * atomically. The note of a record is its `Rejection` as JSON, and `done` means that it has been forgotten.
+ * atomically. The note of a record is its `Note` as JSON, and `done` means that it has been forgotten.
  */
 export class RejectedWrites {
   readonly #disk: OutboxDisk;
@@ -59,8 +64,8 @@ export class RejectedWrites {
     const disk = this.#disk;
     const name: RejectedName = { type: "rejected", source, through };
     const records = disk.recordsOf(source);
-    const encoded = writes.map(({ body, ...rejection }, nth) =>
-      records.encode({ note: JSON.stringify(rejection), body }, nth, nth),
+    const encoded = writes.map(({ body, ...note }, nth) =>
+      records.encode({ note: JSON.stringify(note), body }, nth, nth),
     );
     const bytes = joinBytes([...encoded, records.seal(writes.length)]);
     const draft = `${disk.dir}/rejected.new`;
@@ -79,7 +84,7 @@ export class RejectedWrites {
     });
   }
 
-  /** Yields the writes from a place on, one file's at a time. They may be forgotten meanwhile. */
+  /** Yields the writes from a place on, one file's at a time. */
   async *from(place: WritePlace): AsyncGenerator<readonly RejectedWrite[]> {
     for (const file of this.#files.filter((one) => reaches(one, place))) {
       const isLater = file.name.source.number > place.number;
@@ -102,13 +107,32 @@ export class RejectedWrites {
     return forgottenCount;
   }
 
-  forgetAll(): Promise<void> {
-    return this.#remove(this.#files);
+  /** Returns the writes that a file still has. */
+  async writesIn(name: RejectedName): Promise<readonly RejectedWrite[]> {
+    const file = this.#named(name);
+    return file === undefined ? [] : this.#read(file);
+  }
+
+  /** Durably forgets all writes that these files still have. Returns how many there were. */
+  async forgetFiles(names: readonly RejectedName[]): Promise<number> {
+    const files = names.flatMap((name) => this.#named(name) ?? []);
+    await this.#remove(files);
+    return files.reduce((sum, file) => sum + file.count, 0);
+  }
+
+  #named({ source, through }: RejectedName): RejectedFile | undefined {
+    const file = this.#firstReaching({ number: source.number, position: through - 1 });
+    return file?.name.source.secret === source.secret && file.name.through === through ? file : undefined;
   }
 
   #holderOf(id: string): RejectedFile | undefined {
     const place = placeOf(id);
-    return place === null ? undefined : this.#files.find((file) => reaches(file, place));
+    return place === null ? undefined : this.#firstReaching(place);
+  }
+
+  #firstReaching(place: WritePlace): RejectedFile | undefined {
+    const files = this.#files;
+    return files[partitionPoint(0, files.length, (nth) => !reaches(present(files[nth], "it is in range"), place))];
   }
 
   async #remove(files: readonly RejectedFile[]): Promise<void> {
@@ -125,8 +149,8 @@ export class RejectedWrites {
     return entries
       .filter(({ state }) => state === "open")
       .map(({ note, body, offset }) => {
-        const { position, error }: Rejection = JSON.parse(note);
-        return { id: writeIdOf(source, position), source, position, error, body, offset };
+        const noted: Note = JSON.parse(note);
+        return { ...noted, id: writeIdOf(source, noted.position), source, body, offset };
       });
   }
 }
