@@ -14,7 +14,7 @@ const compressedFromBytes = 512;
 export type Delivery =
   /** A copy that has the entry `index` shows the writes. */
   | { readonly type: "answered"; readonly answer: OutboxAnswer; readonly index: LogIndex | undefined }
-  | { readonly type: "held" | "failed"; readonly reason: string };
+  | { readonly type: "held" | "failed" | "unanswered"; readonly reason: string };
 
 export async function deliver(
   { connection }: HubRoute,
@@ -32,7 +32,7 @@ const failure = (reason: string): Delivery => ({ type: "failed", reason });
 
 function deliveryOf(result: CallResult<"outbox-send">): Delivery {
   if (result.type === "failed") return failure(reasonOf(result.error));
-  if (result.type !== "answered") return failure(`no answer from the hub: ${result.reason}`);
+  if (result.type !== "answered") return { type: "unanswered", reason: `no answer from the hub: ${result.reason}` };
   const { value } = result;
   if (value.type !== "json")
     return { type: value.code === "NO_SUCH_DATABASE" ? "held" : "failed", reason: value.message };

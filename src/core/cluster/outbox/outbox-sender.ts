@@ -56,7 +56,7 @@ export class OutboxSender {
   /** The end of the last turn. Giving up held writes takes a turn too, so that none of them is on its way. */
   #turn: Promise<unknown> = Promise.resolve();
   #storeProblem: string | null = null;
-  /** The index in the last answer, which is valid only on its route. */
+  /** The last index that the hub has named, which is valid only on its route. A hub that knows none sends the largest number. */
   #written: { readonly route: HubRoute; readonly index: LogIndex } | null = null;
 
   constructor(options: SenderOptions) {
@@ -89,10 +89,11 @@ export class OutboxSender {
     this.#options.conditions.check();
   }
 
-  /** Resolves when the copy shows the writes that have been applied, or after a short while. */
-  async awaitCopy(): Promise<void> {
+  /** Resolves to whether the copy gets the writes that have been applied over the present connection within this time. */
+  async isCopied(waitMsMax: number): Promise<boolean> {
     const written = this.#written;
-    if (written !== null && written.route === this.#options.link.route()) await written.route.awaitCopy(written.index);
+    if (written === null || written.route !== this.#options.link.route()) return true;
+    return written.route.receives(written.index, waitMsMax);
   }
 
   /** Turns the writes of all held lanes into rejected ones. Returns their number. */
@@ -141,38 +142,46 @@ export class OutboxSender {
 
   async #advance(name: string, lane: Lane): Promise<void> {
     const { ports, link, stopping, log } = this.#options;
-    const end = await this.#send(name, lane.state).catch(
-      (error): BatchEnd => ({ type: "failed", reason: `the outbox can't use its disk: ${messageOf(error)}` }),
+    lane.dueMs = Number.POSITIVE_INFINITY;
+    const end = await this.#send(name, lane.state).catch((error) =>
+      unsent(`the outbox can't use its disk: ${messageOf(error)}`),
     );
     const state = nextLaneState(lane.state, end);
     // The guest logs the problems of its link itself.
     const isNews = state.problem !== null && state.problem !== lane.state.problem && link.problem() === null;
     if (isNews && !stopping.aborted) log(`writes have to wait: ${state.problem}`);
     lane.state = state;
-    lane.dueMs = ports.clock.monotonicMs() + state.pauseMs;
+    // The link may have returned while this attempt was failing.
+    const mayRetryNow = lane.dueMs === 0 && state.suspectCount === 0;
+    lane.dueMs = ports.clock.monotonicMs() + (mayRetryNow ? 0 : state.pauseMs);
   }
 
   async #send(name: string, state: LaneState): Promise<BatchEnd> {
     const { keeper, link, ports } = this.#options;
     const route = link.route();
-    if (route === null) return { type: "failed", reason: link.problem() ?? "this guest is not connected to its hub" };
+    if (route === null) return unsent(link.problem() ?? "this guest is not connected to its hub");
     const batch = await keeper.run((store) => readBatch(store, name, state.batchBytesMax));
-    if (batch === null) return { type: "answered", hasAdvanced: true, obstacle: null };
+    if (batch === null)
+      return { type: "answered", hasAdvanced: true, settledBytes: 0, refusedBytes: 0, obstacle: null };
     const { source, after, format, entries } = batch;
     const target = await link.locate(source.target);
     // A damaged write keeps its position as an empty one, which runs nothing.
     const body = joinBatch(entries.map((entry) => (entry.state === "damaged" ? new Uint8Array(0) : entry.body)));
     const place = { fileSecret: source.secret, after, target, format, isLastTry: isLastTry(state) };
     const delivery = await deliver(route, ports.compression, place, body);
-    if (delivery.type !== "answered") return delivery;
+    const sentBytes = entries.at(-1)?.end ?? 0;
+    if (delivery.type === "unanswered") return unsent(delivery.reason);
+    if (delivery.type !== "answered") return { type: delivery.type, reason: delivery.reason, refusedBytes: sentBytes };
 
     const { answer, index } = delivery;
     const hasAdvanced = answer.through > after;
-    if (index !== undefined) this.#written = { route, index };
+    if (index !== undefined && index < Number.MAX_SAFE_INTEGER) this.#written = { route, index };
     // Once nothing is pending, an application expects to see its writes. A backlog drains faster without that wait.
-    if (batch.isLast && answer.through >= after + entries.length) await this.awaitCopy();
+    if (index !== undefined && batch.isLast && answer.through >= after + entries.length) await route.awaitCopy(index);
     if (hasAdvanced) this.#report(batch, answer, await keeper.run((store) => settle(store, batch, answer)));
-    return { type: "answered", hasAdvanced, obstacle: answer.obstacle };
+    const settledBytes = entries.findLast(({ position }) => position < answer.through)?.end ?? 0;
+    const refusedBytes = sentBytes - settledBytes;
+    return { type: "answered", hasAdvanced, settledBytes, refusedBytes, obstacle: answer.obstacle };
   }
 
   #report({ after }: Batch, { lostCount, knownFrom }: OutboxAnswer, rejections: readonly Rejection[]): void {
@@ -186,6 +195,8 @@ export class OutboxSender {
     if (first !== undefined) log(`${rejections.length} writes were rejected, the first with: ${first.error}`);
   }
 }
+
+const unsent = (reason: string): BatchEnd => ({ type: "failed", reason, refusedBytes: 0 });
 
 /** Returns the number of writes that the file had pending. */
 async function rejectAll(store: OutboxStore, source: Source): Promise<number> {

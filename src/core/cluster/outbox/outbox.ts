@@ -204,8 +204,9 @@ export class Outbox {
   async #flush(timeoutMs: number): Promise<OutboxReply> {
     if (!(timeoutMs >= 0 && timeoutMs <= flushMsMax))
       return refusal("INVALID_REQUEST", "the timeout must be from 0 to 1 hour");
-    const { stopping } = this.#options;
+    const { stopping, ports } = this.#options;
     const keeper = this.#keeper;
+    const endMs = ports.clock.monotonicMs() + timeoutMs;
     const ends = await keeper.run((store) =>
       [...store.lanes.values()].flatMap((files) => files.slice(-1).map(({ source, count }) => ({ source, count }))),
     );
@@ -218,7 +219,8 @@ export class Outbox {
       const problem = stopping.aborted ? "the node is stopping" : (this.#sender.problem ?? "they are still being sent");
       return unavailable(`some writes are still pending, and stay in the outbox: ${problem}`);
     }
-    await this.#sender.awaitCopy();
+    if (!(await this.#sender.isCopied(Math.max(0, endMs - ports.clock.monotonicMs()))))
+      return unavailable("the hub has run the writes, but this guest's copy doesn't show them yet");
     return this.#status(null);
   }
 }

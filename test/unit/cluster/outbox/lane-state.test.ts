@@ -6,16 +6,20 @@ import {
   nextLaneState,
 } from "../../../../src/core/cluster/outbox/lane-state.ts";
 
-const ran: BatchEnd = { type: "answered", hasAdvanced: true, obstacle: null };
-const cut: BatchEnd = { type: "failed", reason: "no link" };
-const held: BatchEnd = { type: "held", reason: "gone" };
-const full: BatchEnd = { type: "answered", hasAdvanced: false, obstacle: { message: "full", isSuspect: false } };
-const slow = { type: "answered", hasAdvanced: false, obstacle: { message: "slow", isSuspect: true } } as const;
+const ran = { type: "answered", hasAdvanced: true, settledBytes: 100, refusedBytes: 0, obstacle: null } as const;
+const stuck = { ...ran, hasAdvanced: false, settledBytes: 0, refusedBytes: 100 };
+const cut: BatchEnd = { type: "failed", reason: "no link", refusedBytes: 0 };
+const held: BatchEnd = { type: "held", reason: "gone", refusedBytes: 100 };
+const full: BatchEnd = { ...stuck, obstacle: { message: "full", isSuspect: false } };
+const slow = { ...stuck, obstacle: { message: "slow", isSuspect: true } };
 const times = (count: number, end: BatchEnd): BatchEnd[] => Array(count).fill(end);
 
 test.each<[string, BatchEnd[], object]>([
-  ["a failure makes the next batch small", [cut], { problem: "no link", pauseMs: 100, batchBytesMax: 4096 }],
-  ["batches grow again", [cut, ran, ran, ran, ran], { ...flowingLane }],
+  ["a failure makes the next batch small", [cut], { problem: "no link", pauseMs: 100, batchBytesMax: 0 }],
+  ["batches grow again", [cut, ...times(5, ran)], { ...flowingLane }],
+  ["they shrink if the hub stops early", [{ ...ran, settledBytes: 5_000, refusedBytes: 1 }], { batchBytesMax: 10_000 }],
+  ["a large write is repeated rarely", times(50, { ...full, refusedBytes: 100_000 }), { pauseMs: 250_000 }],
+  ["but not after a short wait", times(3, { ...full, refusedBytes: 100_000 }), { pauseMs: 400 }],
   ["a shortage never leads to a last try", times(50, full), { pauseMs: 10_000, isLast: false }],
   ["three timeouts don't either", times(3, slow), { pauseMs: 16_000, isLast: false }],
   ["the fifth try is the last", times(4, slow), { pauseMs: 32_000, isLast: true }],
