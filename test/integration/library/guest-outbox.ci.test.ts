@@ -209,6 +209,29 @@ test("bad input gets a specific error at once, and changes nothing", async () =>
   expect(await flushOutbox(guest)).toMatchObject({ rejected: [] });
 });
 
+test("with -auth, adding needs execute, and only a user of all databases who may also query sees the writes", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  await hub.databases.create("shop");
+  const users = [
+    { username: "writer", perms: ["execute"] },
+    { username: "reader", perms: ["query"] },
+    { username: "tenant", perms: ["query", "execute"], db: "shop" },
+    { username: "both", perms: ["query", "execute"] },
+  ];
+  const auth = fleet.write("users.json", JSON.stringify(users.map((user) => ({ ...user, password: "secret" }))));
+  const guest = await openDevice(fleet, "till", { auth });
+  const statuses = [];
+  for (const { username } of users) {
+    const headers = { Authorization: `Basic ${btoa(`${username}:secret`)}` };
+    const added = await fetch(`${guest.url}/outbox`, { method: "POST", headers, body: '["DELETE FROM missing"]' });
+    const listed = await fetch(`${guest.url}/outbox`, { headers });
+    statuses.push(`${username} ${added.status} ${listed.status}`);
+  }
+  expect(statuses).toEqual(["writer 200 401", "reader 401 401", "tenant 200 401", "both 200 200"]);
+  const { rejected } = await guest.outbox.flush();
+  expect(rejected.map(({ db }) => db ?? "default").sort()).toEqual(["default", "default", "shop"]);
+});
+
 test("a node that is no guest refuses the routes, and an application that mounts its API keeps their paths", async () => {
   const { fleet } = await EmbeddedFleet.start();
   const httpAddr = await freeAddress();
