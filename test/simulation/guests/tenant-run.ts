@@ -113,6 +113,10 @@ export class TenantRun {
       node.start();
     }
     await this.#compare();
+    // The last device to get its copy has not saved a commit mark yet.
+    if (this.#sim.rng("early reassignment").chance(0.25))
+      for (const device of this.#devices) await this.#reassign(device, await this.#createTenant());
+    await this.#compare();
   }
 
   async #startHubs(): Promise<void> {

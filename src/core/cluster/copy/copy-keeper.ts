@@ -147,8 +147,9 @@ export class CopyKeeper {
     const { ports, config, identity, log } = this.#options;
     const record = new ReplicaRecord(this.#host, ports.files, config, identity);
     this.#record = record;
-    this.#hadCopy = record.hadCopy || (this.#host.node.commitIndex === 0 && !this.mayRestore);
     const scope = config.hub === null ? null : readScope(ports.files, config.dataDir);
+    // A guest can be reassigned before its first commit mark, with which the record learns of its copy.
+    this.#hadCopy = record.hadCopy || scope !== null || (this.#host.node.commitIndex === 0 && !this.mayRestore);
     this.#scope = scope ?? this.#scope;
     if (!record.isCopyLost) return null;
     this.#state = { type: "lost" };
