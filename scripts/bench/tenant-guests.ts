@@ -170,7 +170,7 @@ async function scanTable(): Promise<string> {
     while (!isDone) {
       const sentMs = performance.now();
       await write(hub, "small", sale(++sales));
-      while ((await queryNumber(device.url, "SELECT max(id) FROM sales", "?level=none")) !== sales) await pause(1);
+      while ((await queryNumber(device.url, "SELECT count(*) FROM sales", "?level=none")) !== sales) await pause(1);
       delays.push(performance.now() - sentMs);
     }
     const times = [performance.now() - startedMs, median(delays), Math.max(...delays)];

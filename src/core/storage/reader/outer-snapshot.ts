@@ -20,13 +20,11 @@ export class OuterSnapshot implements PageStore {
   root = 0;
   readonly #versions: PageVersions;
   readonly #pages: SnapshotPages;
-  #drops: number;
   #finder: PageFinder | null = null;
 
   constructor(versions: PageVersions, index: LogIndex) {
     this.index = index;
     this.#versions = versions;
-    this.#drops = versions.drops;
     this.#pages = new SnapshotPages(versions);
     this.#pages.target(index);
     this.#pages.pin();
@@ -46,12 +44,6 @@ export class OuterSnapshot implements PageStore {
   }
 
   readPage(pgno: number, into: Uint8Array): void {
-    // A checkpoint may have merged the base file with a patch.
-    if (this.#drops !== this.#versions.drops) {
-      this.#drops = this.#versions.drops;
-      this.#pages.release();
-      this.#pages.pin();
-    }
     this.#pages.readPage(pgno, into);
   }
 
