@@ -153,6 +153,7 @@ const lastSteps: readonly Step[] = [
     "--minutes=1",
     `--from=${seed}`,
   ),
+  script("fresh seeds with outboxes", "stress/sim", "--outbox", "--jobs=2", "--minutes=2", `--from=${seed}`),
   script("fresh seeds on slow links", "stress/sim", "--slow-links", "--jobs=2", "--minutes=1", `--from=${seed}`),
   script("fresh seeds beside plain SQLite", "stress/sim", "--sql", "--jobs=2", "--minutes=5", `--from=${seed}`),
   script("the executable beside plain SQLite", "stress/compare", "--statements=1000000", `--seed=${seed}`),

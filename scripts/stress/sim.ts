@@ -12,6 +12,7 @@
  *   --slow-links           runs clusters on slow links with NATs and absent members, instead of the usual workloads and faults
  *   --guests               runs hubs with honest, slow and lying guests instead
  *   --tenant-guests        runs hubs whose guests hold one database each instead
+ *   --outbox               runs hubs whose guests write through their outboxes instead
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
  *   --interactive          gives every seed the workloads for optimistic transactions
@@ -61,6 +62,7 @@ const { values, positionals } = parseArgs({
     points: { type: "string" },
     guests: { type: "boolean", default: false },
     "tenant-guests": { type: "boolean", default: false },
+    outbox: { type: "boolean", default: false },
     "slow-links": { type: "boolean", default: false },
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
@@ -95,6 +97,7 @@ const overrides = {
   hasSlowLinks: values["slow-links"],
   hasGuests: values.guests,
   hasTenantGuests: values["tenant-guests"],
+  hasOutboxes: values.outbox,
   replacesOften: values["replace-often"],
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
@@ -163,7 +166,7 @@ async function runRange(): Promise<boolean> {
       .join("\n"),
   );
   const missed = sometimes.filter((name) => coverage.count(name) === 0);
-  const hasGuests = values.guests || values["tenant-guests"];
+  const hasGuests = values.guests || values["tenant-guests"] || values.outbox;
   if (missed.length > 0 && !overrides.hasSlowLinks && !hasGuests && !values.sql && !faultPoints)
     console.log(`never reached: ${missed.join(", ")}`);
   console.log(

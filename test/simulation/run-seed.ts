@@ -30,6 +30,7 @@ import { Machine } from "./machine.ts";
 import { NetworkFaults } from "./network-faults.ts";
 import { restartOffline } from "./offline-restart.ts";
 import { Operator } from "./operator.ts";
+import { OutboxRun } from "./outbox/outbox-run.ts";
 import { suspendSoleVoter } from "./suspension.ts";
 import {
   dayMs,
@@ -109,6 +110,7 @@ export async function runSeed(
 ): Promise<SeedReport> {
   const sim = new Simulation(seed, trace);
   if (overrides.hasGuests === true) return reportOf(sim, new GuestRun(sim, inspector));
+  if (overrides.hasOutboxes === true) return reportOf(sim, new OutboxRun(sim, inspector));
   if (overrides.hasTenantGuests === true) return reportOf(sim, new TenantRun(sim, inspector));
   const run =
     overrides.hasSlowLinks === true

@@ -14,6 +14,7 @@ import { logMutants } from "./log-mutants.ts";
 import { migrationMutants } from "./migration-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { offlineMutants } from "./offline-mutants.ts";
+import { outboxMutants } from "./outbox-mutants.ts";
 import { raftMutants } from "./raft-mutants.ts";
 import { replayMutants } from "./replay-mutants.ts";
 import { servingMutants } from "./serving-mutants.ts";
@@ -29,6 +30,7 @@ export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...edgeMutants,
   ...guestMutants,
+  ...outboxMutants,
   ...logMutants,
   ...differenceMutants,
   ...shippingMutants,
