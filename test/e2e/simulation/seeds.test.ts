@@ -159,6 +159,7 @@ test.each([
     { hasTenantGuests: true },
     2,
   ],
+  ["outboxes apply each write once and in order, or keep it", "--outbox", { hasOutboxes: true }, 4],
 ])("simulated %s", async (_, flag, kind, countInCi) => {
   const violations: SeedResult["violation"][] = [];
   const overrides = { ...quietly.overrides, ...kind };
@@ -184,6 +185,7 @@ test("generated SQL gets the answers of plain SQLite, and reaches the rare paths
     "bulk inserts",
     "writes among timeouts",
     "queue with tokens",
+    "outbox",
   ].map((name) => `path: ${name}`);
   expect([...rare, ...events].filter((name) => !reached.has(name))).toEqual([]);
 });

@@ -1,6 +1,7 @@
 import type { Database } from "../../../src/core/client/mod.ts";
 import type { HttpReply } from "../harness/simulated-http.ts";
 import type { Claim, Verdict } from "./claims.ts";
+import type { Device } from "./device.ts";
 import type { workloads } from "./workloads.ts";
 
 /** What the scenario's client has for one try. */
@@ -13,6 +14,8 @@ export interface Client {
   /** Is aborted when the client disconnects. */
   readonly signal: AbortSignal;
   readonly idempotencyKey: string | undefined;
+  /** Null unless the path is that of a guest. */
+  readonly device: Device | null;
   /** Sends a request in the scenario's database. After a disconnect, nothing is sent and nothing is answered. */
   send(target: string, body?: unknown): Promise<HttpReply>;
   /** Runs an application inside the node. It gets its own version of `joinNeighbors`, which stays on the node's thread. */
@@ -22,7 +25,8 @@ export interface Client {
 }
 
 export interface Report {
-  readonly claim: Claim;
+  /** A function asks the node, once the fault is gone. */
+  readonly claim: Claim | (() => Promise<Claim>);
   /** True if the manual promises that the statements which ended before a time limit are stored. */
   readonly keepsEarlier?: boolean;
   /** Runs a write on the same stream, once the fault is gone. */
@@ -39,6 +43,8 @@ export interface Path {
   /** True if a token with table rules can use it. */
   readonly takesRules?: boolean;
   readonly needs?: "long writes" | "write lease" | "followers";
+  /** True if its client is a guest. */
+  readonly isGuest?: boolean;
   readonly nodeFlags?: readonly string[];
   /** True if it replaces the whole database, including the neighbors' rows. */
   readonly replacesAll?: boolean;

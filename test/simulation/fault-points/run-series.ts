@@ -126,6 +126,7 @@ class SeriesRun {
       libsqlPrefix: isTenant ? `/dev/${tenant}` : "",
       signal,
       idempotencyKey,
+      device: stage.device,
       async send(target, body) {
         if (signal.aborted) return { type: "refused" };
         const headers = {
@@ -155,7 +156,8 @@ class SeriesRun {
   }
 
   /** Returns the set of statements that is stored. */
-  async #checkData({ claim }: Report): Promise<number> {
+  async #checkData(report: Report): Promise<number> {
+    const claim = typeof report.claim === "function" ? await report.claim() : report.claim;
     const { queries, virtualQueries, statements } = this.#series.workload;
     const [integrity, ...rows] = await this.stage.read(["PRAGMA integrity_check", ...queries, ...virtualQueries]);
     if (`${integrity}` !== "ok") throw new Violation("the database is intact", `${integrity}`);

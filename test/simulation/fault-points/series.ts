@@ -3,6 +3,7 @@ import { Rng } from "../../support/rng.ts";
 import { type Fault, faults } from "./faults.ts";
 import { libraryPaths } from "./library-paths.ts";
 import { libsqlPaths } from "./libsql-paths.ts";
+import { outboxPaths } from "./outbox-paths.ts";
 import type { Path } from "./path.ts";
 import { rqlitePaths } from "./rqlite-paths.ts";
 import { type Workload, workloads } from "./workloads.ts";
@@ -58,6 +59,7 @@ function* everySeries(): Generator<Series> {
     ...rqlitePaths,
     ...libsqlPaths,
     ...libraryPaths,
+    ...outboxPaths,
   }).entries())
     for (const [faultNumber, fault] of faults.entries()) {
       const all = seriesOf(pathName, path, fault);

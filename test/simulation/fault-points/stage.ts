@@ -8,6 +8,7 @@ import { type Call, textOf } from "../sql/cluster.ts";
 import type { RqliteResult } from "../sql/rqlite-paths.ts";
 import { SimulatedCluster } from "../sql/simulated-cluster.ts";
 import type { Verdict } from "./claims.ts";
+import { Device } from "./device.ts";
 import { needsTimeLimit, timeLimitMs } from "./faults.ts";
 import { neighborTable } from "./injection.ts";
 import { verdictsOf } from "./rqlite-paths.ts";
@@ -33,6 +34,7 @@ export class Stage {
   backups = { before: new Uint8Array(0), after: new Uint8Array(0) };
   /** The credentials of a token with table rules, if the series has one. */
   limitedUser: Record<string, string> = {};
+  device: Device | null = null;
   readonly #sim: Simulation;
   readonly #series: Series;
   /** What the subscriber has received since the last `reset`. */
@@ -68,9 +70,16 @@ export class Stage {
     const before = await this.#fetch(this.urlOf("/db/backup"), { method: "GET" });
     await this.#run(workload.statements);
     this.backups = { before, after: await this.#fetch(this.urlOf("/db/backup"), { method: "GET" }) };
+    const hasRules = isBusy && path.takesRules && workload.statements.every((sql) => /^(?:INSERT|UPDATE)/.test(sql));
+    const rules = hasRules ? { tables: { "*": ["read", "insert", "update"] } } : {};
+    if (path.isGuest) {
+      const secret = await this.#createToken({ perms: ["replicate", "query", "execute"], ...rules });
+      this.device = new Device(cluster, secret, isTenant ? tenant : null);
+    } else if (hasRules) {
+      const secret = await this.#createToken({ perms: ["query", "execute"], ...rules });
+      this.limitedUser = { authorization: `Bearer ${secret}` };
+    }
     if (!isBusy) return;
-    if (path.takesRules && workload.statements.every((sql) => /^(?:INSERT|UPDATE)/.test(sql)))
-      await this.#createToken();
     const received = (chunk: Uint8Array) => {
       this.#stream += Buffer.from(chunk);
     };
@@ -85,6 +94,7 @@ export class Stage {
     if (this.#series.isBusy || this.#series.path.needs === "write lease") await this.#run([neighborSql("first")]);
     if (this.#series.isBusy) await this.#awaitChange("first");
     this.#stream = "";
+    await this.device?.connect();
   }
 
   /** Keeps a parallel transaction open, so that every insert must reserve its row ID. Returns a function that rolls it back. */
@@ -148,10 +158,8 @@ export class Stage {
     }
   }
 
-  async #createToken(): Promise<void> {
-    const body = { perms: ["query", "execute"], tables: { "*": ["read", "insert", "update"] } };
-    const [secret] = /qlt_\w+/.exec(`${await this.#fetch("/tokens/limited", { body })}`) ?? [];
-    this.limitedUser = { authorization: `Bearer ${secret}` };
+  async #createToken(body: object): Promise<string> {
+    return JSON.parse(`${await this.#fetch("/tokens/limited", { body })}`).secret;
   }
 
   #run(sqls: readonly string[], isInTenant = this.#series.isTenant): Promise<unknown> {

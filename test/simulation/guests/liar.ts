@@ -22,6 +22,8 @@ export class Liar {
   isClosed = false;
   lastId = 0;
   baton = "";
+  /** The body of the latest frame from the hub. */
+  body: Uint8Array = new Uint8Array(0);
   /** Gets both parts of every frame from the hub. */
   hears: (bytes: Uint8Array) => void = () => undefined;
   readonly #writer: FrameWriter;
@@ -68,6 +70,7 @@ export class Liar {
   #read(head: Uint8Array, tail: Uint8Array): void {
     this.hears(head);
     this.hears(tail);
+    this.body = tail.slice();
     const unpacked = unpackHead(head);
     const decoded = decodeCallFrame(unpacked.ok && unpacked.value);
     const frame = decoded.ok && "id" in decoded.value ? decoded.value : null;

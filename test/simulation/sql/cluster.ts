@@ -41,6 +41,7 @@ export abstract class Cluster<Node extends ClusterNode = ClusterNode> {
   readonly script: string[] = [];
   /** The administrator's token, if the nodes need one. */
   protected readonly token: string | undefined;
+  #guest: Node | null = null;
 
   constructor(features: readonly Feature[]) {
     this.token = features.includes("table rules") ? adminToken : undefined;
@@ -55,7 +56,22 @@ export abstract class Cluster<Node extends ClusterNode = ClusterNode> {
   abstract withLibrary<T>(node: Node, application: (db: Database) => Promise<T>): Promise<T>;
   /** Runs `work` while other things can happen in the middle of the worker threads' statements. */
   abstract withSlowThreads(pauseMs: number, work: () => Promise<unknown>): Promise<void>;
+  /** Starts a guest of all databases. */
+  protected abstract launchGuest(secret: string): Promise<Node>;
   protected abstract exchange(node: Node, request: HttpRequest): Promise<HttpReply>;
+
+  protected get nodesAndGuest(): readonly Node[] {
+    return this.#guest === null ? this.nodes : [...this.nodes, this.#guest];
+  }
+
+  /** Returns the cluster's guest, which the first call starts. The nodes need a cluster key for that. */
+  async guest(rng: Rng): Promise<Node> {
+    if (this.#guest !== null) return this.#guest;
+    const body = { perms: ["replicate", "query", "execute"] };
+    const { secret } = await this.json<{ secret: string }>(rng, "/tokens/till", { body });
+    this.#guest = await this.launchGuest(secret);
+    return this.#guest;
+  }
 
   note(line: string): void {
     this.script.push(line);
@@ -90,7 +106,8 @@ export abstract class Cluster<Node extends ClusterNode = ClusterNode> {
   #request(node: Node, target: string, { body, headers, ...rest }: Call): Promise<HttpReply> {
     const bytes = new Uint8Array(body instanceof Uint8Array ? body : Buffer.from(JSON.stringify(body) ?? ""));
     const defaults = { method: "POST", waitMsMax: 60_000, ...(body !== undefined && { body: bytes }) } as const;
-    const credentials = this.token === undefined ? {} : { authorization: `Bearer ${this.token}` };
+    const credentials =
+      this.token === undefined || node === this.#guest ? {} : { authorization: `Bearer ${this.token}` };
     return this.exchange(node, { ...defaults, ...rest, target, headers: { ...credentials, ...headers } });
   }
 }

@@ -4,6 +4,7 @@ import { checks } from "./checks.ts";
 import { events } from "./events.ts";
 import { libraryPaths } from "./library-paths.ts";
 import { libsqlPaths } from "./libsql-paths.ts";
+import { outboxPaths } from "./outbox-paths.ts";
 import { rqlitePaths, sendFailingRival } from "./rqlite-paths.ts";
 import { Statements } from "./statements.ts";
 import { defaultDatabase, type Feature, featureNames, namedDatabases, type Path, type Step, several } from "./step.ts";
@@ -15,6 +16,7 @@ export const paths: Readonly<Record<string, Path>> = {
   ...libraryPaths,
   ...events,
   ...checks,
+  ...outboxPaths,
 };
 
 /** Everything that a run does. */

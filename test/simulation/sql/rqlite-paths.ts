@@ -40,7 +40,7 @@ export async function sendFailingRival(world: World, { database, rivalSqls }: St
 }
 
 const isRead = (sql: string): boolean => /^(?:SELECT|EXPLAIN|PRAGMA (?!.*=))/.test(sql);
-const withoutReads = (sqls: readonly string[]): string[] => sqls.filter((sql) => !isRead(sql));
+export const withoutReads = (sqls: readonly string[]): string[] => sqls.filter((sql) => !isRead(sql));
 const endings = ["", "", "", "", ";", "; -- note", " /* note */ ; /* ; */"] as const;
 
 /** Sends the same statement as a client with placeholders would. */

@@ -1,18 +1,9 @@
-import { present } from "../../../src/core/base/mod.ts";
-import {
-  ClientDatabase,
-  type Database,
-  HeldLeases,
-  linearizable,
-  TransactionQueue,
-} from "../../../src/core/client/mod.ts";
-import { NodeTransport } from "../../../src/core/library/node-transport.ts";
+import type { Database } from "../../../src/core/client/mod.ts";
 import type { Timers } from "../../../src/core/ports/mod.ts";
-import type { NodeServer } from "../../../src/core/server/mod.ts";
 import { clusterKey } from "../../support/cluster-key.ts";
 import { edgeNode } from "../edge/edge-options.ts";
 import type { Coverage } from "../harness/coverage.ts";
-import { watchServers } from "../harness/server-watch.ts";
+import { Embedded } from "../harness/embedded.ts";
 import type { HttpReply, HttpRequest } from "../harness/simulated-http.ts";
 import { lan, SimulatedNetwork } from "../harness/simulated-network.ts";
 import { type NodeOptions, SimulatedNode } from "../harness/simulated-node.ts";
@@ -38,18 +29,21 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
   readonly nodes: readonly [SimulatedNode, ...SimulatedNode[]];
   readonly coverage: Coverage;
   readonly sim: Simulation;
-  readonly #servers = new Map<string, NodeServer>();
+  readonly network: SimulatedNetwork;
+  readonly #embedded: Embedded;
+  readonly #nodeNamed: (name: string, options: NodeOptions) => SimulatedNode;
   #lastWriteMs = 0;
 
   constructor(sim: Simulation, features: readonly Feature[]) {
     super(features);
     this.sim = sim;
     this.coverage = sim.coverage;
-    const network = new SimulatedNetwork(sim, lan);
+    this.#embedded = new Embedded(sim);
+    this.network = new SimulatedNetwork(sim, lan);
     const store = new SimulatedStore(sim, { delayMs: 0, refusedChance: 0, lostChance: 0 });
     const ignore = () => undefined;
-    const nodeNamed = (name: string) =>
-      new SimulatedNode(sim, network, store, optionsOf(name, features), {
+    this.#nodeNamed = (name, options) =>
+      new SimulatedNode(sim, this.network, store, options, {
         ...{ stopped: ignore, changing: ignore, faulted: ignore, ended: ignore },
         ...{ synced: ignore, engineOutput: ignore },
         written: () => {
@@ -57,10 +51,10 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
         },
         exited: (_code, words) => sim.fail(new Violation("a node stops only for a reason", `${name}: ${words}`)),
       });
-    this.nodes = [nodeNamed("n1"), ...(features.includes("followers") ? [nodeNamed("n2")] : [])];
+    const voter = (name: string) => this.#nodeNamed(name, optionsOf(name, features));
+    this.nodes = [voter("n1"), ...(features.includes("followers") ? [voter("n2")] : [])];
     for (const node of this.nodes) node.disk.put(keyFile, Buffer.from(clusterKey));
     for (const node of this.nodes.slice(1)) node.moreFlags = ["-join=n1:4002"];
-    watchServers((server) => this.#servers.set(present(sim.running, "a node starts in a thread").name, server));
   }
 
   nameOf(node: SimulatedNode): string {
@@ -73,9 +67,8 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
   }
 
   async start(node: SimulatedNode): Promise<void> {
-    this.#servers.delete(`${node.name}/main`);
     node.start();
-    while (!this.#servers.has(`${node.name}/main`)) await this.sim.sleep(20);
+    while (!this.#embedded.hasStarted(node)) await this.sim.sleep(20);
     await this.ready();
   }
 
@@ -93,19 +86,8 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
     while (this.sim.nowMs - this.#lastWriteMs < quietMs);
   }
 
-  /** Runs an application on the main thread of a node, as if that were embedded in it. It stays there by waiting with the node's timers. */
-  async withLibrary<T>(node: SimulatedNode, application: (db: Database, timers: Timers) => Promise<T>): Promise<T> {
-    const { name, process } = node;
-    const { ports } = present(process, "the node runs");
-    const server = present(this.#servers.get(`${name}/main`), "the node has started");
-    const embedded = { current: server, ended: server.ended, restarting: () => null, stop: () => server.stop() };
-    const transport = new NodeTransport(embedded, () => {}, { ...ports, log: { log: () => {} } }, linearizable);
-    const queue = new TransactionQueue(ports.timers, { openMax: 256, lockMsMax: 5000 });
-    const db = new ClientDatabase(transport, queue, new HeldLeases(ports));
-    const result = await new Promise<T>((resolve) => ports.timers.soon(() => resolve(application(db, ports.timers))));
-    // This leaves the node's thread.
-    await this.sim.sleep(0);
-    return result;
+  withLibrary<T>(node: SimulatedNode, application: (db: Database, timers: Timers) => Promise<T>): Promise<T> {
+    return this.#embedded.run(node, application);
   }
 
   /** Runs `work` while worker threads pause at each look at the clock, so that other things happen in the middle of their statements. */
@@ -117,8 +99,20 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
   }
 
   close(): void {
-    watchServers(null);
-    for (const node of this.nodes) if (node.isUp) node.kill();
+    this.#embedded.close();
+    for (const node of this.nodesAndGuest) if (node.isUp) node.kill();
+  }
+
+  protected async launchGuest(secret: string): Promise<SimulatedNode> {
+    const guest = this.#nodeNamed("till", edgeNode("till"));
+    guest.disk.put("hub.token", Buffer.from(secret));
+    guest.moreFlags = [
+      `-hub=wss://${this.nodes.at(-1)?.name}:4001`,
+      "-hub-token=hub.token",
+      "-http-addr=localhost:4001",
+    ];
+    await this.start(guest);
+    return guest;
   }
 
   protected exchange(node: SimulatedNode, request: HttpRequest): Promise<HttpReply> {

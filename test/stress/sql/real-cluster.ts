@@ -9,15 +9,17 @@ import type { HttpReply, HttpRequest } from "../../simulation/harness/simulated-
 import { Cluster, flagsFor, keyFile } from "../../simulation/sql/cluster.ts";
 import type { Feature } from "../../simulation/sql/step.ts";
 import { clusterKey } from "../../support/cluster-key.ts";
-import { MemberProcess } from "../../support/cluster-process.ts";
+import { type MemberOptions, MemberProcess } from "../../support/cluster-process.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
 
 type Nodes = readonly [MemberProcess, ...MemberProcess[]];
+type Site = Pick<MemberOptions, "runtime" | "binary" | "tempDir">;
 
 /** The comparison's cluster, as processes of the executable. The library's paths use `quolite/client`. */
 export class RealCluster extends Cluster<MemberProcess> {
   readonly nodes: Nodes;
   readonly coverage = new Coverage();
+  readonly #site: Site;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #clients = new Map<MemberProcess, Database>();
 
@@ -26,16 +28,18 @@ export class RealCluster extends Cluster<MemberProcess> {
     writeFileSync(key, clusterKey, { mode: 0o600 });
     // A busy machine must cause no election, and no wait for a lock may time out.
     const common = [...flagsFor(features).map((flag) => flag.replace(keyFile, key)), ...raftTimeouts("5s")];
+    const site = { runtime: "compiled", binary, tempDir } as const;
     const member = (id: string, flags: readonly string[]): Promise<MemberProcess> =>
-      MemberProcess.create({ id, runtime: "compiled", binary, tempDir, flags: [...common, ...flags] });
+      MemberProcess.create({ ...site, id, flags: [...common, ...flags] });
     const first = await member("n1", []);
     const others = features.includes("followers") ? [await member("n2", ["-join", first.raftAddress])] : [];
-    return new RealCluster(features, [first, ...others]);
+    return new RealCluster(features, [first, ...others], site);
   }
 
-  private constructor(features: readonly Feature[], nodes: Nodes) {
+  private constructor(features: readonly Feature[], nodes: Nodes, site: Site) {
     super(features);
     this.nodes = nodes;
+    this.#site = site;
   }
 
   nameOf(node: MemberProcess): string {
@@ -71,7 +75,16 @@ export class RealCluster extends Cluster<MemberProcess> {
   }
 
   async close(): Promise<void> {
-    for (const node of this.nodes) await this.kill(node);
+    for (const node of this.nodesAndGuest) await this.kill(node);
+  }
+
+  protected async launchGuest(secret: string): Promise<MemberProcess> {
+    const token = join(this.#site.tempDir, "hub.token");
+    writeFileSync(token, secret, { mode: 0o600 });
+    const flags = [`-hub=${this.nodes.at(-1)?.url}`, `-hub-token=${token}`];
+    const guest = await MemberProcess.create({ ...this.#site, id: "till", flags });
+    await guest.launch();
+    return guest;
   }
 
   protected exchange(node: MemberProcess, request: HttpRequest): Promise<HttpReply> {
