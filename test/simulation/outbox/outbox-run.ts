@@ -3,6 +3,7 @@
  * what they can, and `Ledger` compares the hub's rows and their rejected writes with what they were promised.
  */
 import { present } from "../../../src/core/base/mod.ts";
+import { FileError } from "../../../src/core/ports/mod.ts";
 import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
 import { check } from "../edge/edge-checks.ts";
@@ -66,6 +67,8 @@ export class OutboxRun {
     const episodes = Object.entries({
       "power cuts": () => this.#whileTending(() => this.#cutPower()),
       "full device": () => this.#whileTending(() => this.#fillDevice()),
+      "I/O errors": () => this.#whileTending(() => this.#failAccesses()),
+      "hub crashes": () => this.#whileTending(() => this.#crashHub()),
       failovers: () => this.#whileTending(() => this.#failOver()),
       "lost answers": () => this.#whileTending(() => this.#loseAnswers()),
       "full hub": () => this.#whileTending(() => this.#fillHub()),
@@ -196,11 +199,10 @@ export class OutboxRun {
     for (const { name } of this.#fleet.hubs) this.#fleet.network.block(till.node.name, name);
   }
 
-  /** Ends a device's process, if possible in the middle of one of its next accesses to the outbox. */
-  async #interrupt(node: SimulatedNode): Promise<void> {
+  /** Ends a process, if possible in the middle of one of its next accesses to a file with this word in its path. */
+  async #interrupt(node: SimulatedNode, file = this.#rng.pick(["outbox", "outbox", "rejected"])): Promise<void> {
     const { disk } = node;
-    const { faults } = present(node.process, "the device runs");
-    const file = this.#rng.pick(["outbox", "outbox", "rejected"]);
+    const { faults } = present(node.process, "the node runs");
     faults.stopLosesPower = this.#rng.chance(0.7);
     disk.onChange = (what) => {
       if (what.includes(file)) faults.callsUntilStop ??= this.#rng.below(8);
@@ -238,6 +240,29 @@ export class OutboxRun {
     this.#fleet.network.heal();
     await this.#sim.sleep(this.#rng.within(2000, 8000));
     disk.roomBytes = Number.POSITIVE_INFINITY;
+  }
+
+  /** A power cut afterwards shows whether the outbox has relied on an access that failed. */
+  async #failAccesses(): Promise<void> {
+    const { node } = this.#anyOf(this.#tills);
+    const chance = this.#rng.pick([0.03, 0.1, 0.4]);
+    for (let left = 2; left > 0; left--) {
+      node.disk.onChange = (what) => {
+        if (!what.includes("outbox") || !this.#rng.chance(chance)) return;
+        this.#sim.line(node.name, `I/O error: ${what}`);
+        throw new FileError("EIO", `EIO: i/o error, ${what}`);
+      };
+      await this.#sim.sleep(this.#rng.within(2000, 6000));
+      await this.#interrupt(node);
+    }
+  }
+
+  async #crashHub(): Promise<void> {
+    for (let left = 3; left > 0; left--) {
+      await this.#fleet.reachLeader(this.#fleet.hubs);
+      await this.#pause(2000);
+      await this.#interrupt(this.#fleet.leader, ".log");
+    }
   }
 
   async #failOver(): Promise<void> {
@@ -431,8 +456,19 @@ export class OutboxRun {
     for (const till of this.#tills) if (till.only === dropped) await this.#switchTo(till, successor);
     await this.#giveUpHeld();
     for (const till of this.#tills) await till.resendAll();
+    await this.#abandonHeld();
+  }
+
+  /**
+   * A device doesn't sync its note that a write was applied, so a later power cut could bring that write back as a held one. A real system
+   * writes the note within seconds, but a simulated disk needs the restart.
+   */
+  async #abandonHeld(): Promise<void> {
     await this.#giveUpHeld();
-    for (const till of this.#tills) await till.forgetAll();
+    for (const till of this.#tills) {
+      await till.forgetAll();
+      await this.#restart(till.node);
+    }
   }
 
   async #giveUpHeld(): Promise<void> {
@@ -462,8 +498,7 @@ export class OutboxRun {
     await this.#audit();
     await this.#switchTo(till, only);
     await this.#audit();
-    await this.#giveUpHeld();
-    for (const one of this.#tills) await one.forgetAll();
+    await this.#abandonHeld();
   }
 
   // Checks
