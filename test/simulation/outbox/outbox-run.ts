@@ -200,7 +200,10 @@ export class OutboxRun {
   }
 
   /** Ends a process, if possible in the middle of one of its next accesses to a file with this word in its path. */
-  async #interrupt(node: SimulatedNode, file = this.#rng.pick(["outbox", "outbox", "rejected"])): Promise<void> {
+  async #interrupt(
+    node: SimulatedNode,
+    file: string = this.#rng.pick(["outbox", "outbox", "rejected"]),
+  ): Promise<void> {
     const { disk } = node;
     const { faults } = present(node.process, "the node runs");
     faults.stopLosesPower = this.#rng.chance(0.7);
