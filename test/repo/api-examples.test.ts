@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { packageTypes } from "../../scripts/build/package-types.ts";
-import { sql } from "../../src/core/client/mod.ts";
+import { type Database, sql } from "../../src/core/client/mod.ts";
+import { EmbeddedFleet } from "../support/embedded-fleet.ts";
 import { keyFile } from "../support/fixed-key.ts";
 import { open } from "../support/this-runtime.ts";
 
@@ -39,7 +40,19 @@ test.each(["library", "client"])("%s.d.ts and its examples compile", (name) => {
   });
 });
 
-test.each(examplesOf(published.library).filter((code) => /\bdb\./.test(code)))(
+const runExample = (code: string, db: Database, log: (value: unknown) => void): Promise<void> =>
+  new Function("db", "sql", "console", `return (async () => { ${code.replace(/<\{.*?\}>/, "")} })()`)(db, sql, { log });
+
+test("the examples of the outbox run on a guest", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  await hub.execute("CREATE TABLE sales(item, at)");
+  const till = await fleet.guest("till");
+  for (const code of examplesOf(published.library))
+    if (code.includes("db.outbox")) await runExample(code, till, () => {});
+  expect(await till.query("SELECT item FROM sales")).toEqual([{ item: "tea" }]);
+});
+
+test.each(examplesOf(published.library).filter((code) => /\bdb\.(?!outbox)/.test(code)))(
   "the example in the published types runs without an error: %s",
   async (code) => {
     const schema = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'Ada')";
@@ -54,8 +67,7 @@ test.each(examplesOf(published.library).filter((code) => /\bdb\./.test(code)))(
       printed.push(value);
       void db.close();
     };
-    const run = new Function("db", "sql", "console", `return (async () => { ${code.replace(/<\{.*?\}>/, "")} })()`);
-    await run(db, sql, { log });
+    await runExample(code, db, log);
     expect(printed.length > 0).toBe(code.includes("console.log"));
   },
 );
