@@ -350,3 +350,11 @@ test("a guest of one database writes to that one through a rename, and holds its
   expect([await rowsOf(hub), await rowsOf(hub.database("other"))]).toEqual(["old", "other third"]);
   expect(await rowsOf(hub.database("renamed"))).toBe("shop first second before-other");
 });
+
+test("a write can't attach another database, which the user who has added it may be denied", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  for (const name of ["shop", "other"]) await hub.databases.create(name);
+  const { outbox } = (await fleet.guest("till")).database("shop");
+  await outbox.add(["ATTACH 'other' AS other", "CREATE TABLE other.t(x)"]);
+  expect((await outbox.flush()).rejected).toMatchObject([{ error: expect.stringContaining("ATTACH is not allowed") }]);
+});

@@ -58,7 +58,8 @@ function choiceFor(target: OutboxTarget, { database }: Pick<Guest, "database">):
     case "default":
       return database === null ? {} : null;
     case "named":
-      return database === null ? { database: target.name, identity: target.identity } : null;
+      // The user who has added a write on the device may be bound to its database.
+      return database === null ? { database: target.name, identity: target.identity, isConfined: true } : null;
     case "own":
       return database?.identity === target.identity ? {} : null;
   }

@@ -15,7 +15,8 @@ const requests = Object.entries(routeTable({} as Api)).flatMap(([path, methods])
   Object.entries(methods).map(([method, { permissions }]) => ({
     method: method === "*" ? "GET" : method,
     path: path.replace("*", "1"),
-    isInDatabase: /^\/(?:db\/|dump|v\d[^/]*\/(?!namespaces))/.test(path) || (path === "/" && method === "POST"),
+    isInDatabase:
+      /^\/(?:db\/|dump|v\d[^/]*\/(?!namespaces))/.test(path) || (["/", "/outbox"].includes(path) && method === "POST"),
     isOpen: permissions === null,
   })),
 );
@@ -80,7 +81,9 @@ describe.each(requests.filter(({ isInDatabase }) => isInDatabase))("$method $pat
     const node = nodeWith(null);
     await statusOf(node, method, path, "&db=zeta");
     expect(node.calls).not.toEqual([]);
-    for (const call of node.calls) expect(choiceIn(call)).toEqual({ database: "zeta", isConfined: false });
+    // The hub confines every write of an outbox, because it can't know which of the device's users has added it.
+    const isConfined = path === "/outbox";
+    for (const call of node.calls) expect(choiceIn(call)).toEqual({ database: "zeta", isConfined });
   });
 });
 
