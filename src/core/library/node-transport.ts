@@ -35,6 +35,7 @@ import type {
   DirectWrite,
   EventsReply,
   OutboxCall,
+  OutboxReply,
   Refusal,
   Reply,
   RequestOptions,
@@ -83,6 +84,7 @@ const withLiftedTimeout = (given: RequestOptions): RequestOptions => ({
 const liveIntervalMs = 100;
 /** Belongs to no history, so a change stream that resumes after it begins with a reset. */
 const foreignEventId = "superseded";
+const reassignedText = "this guest was given another database after the call had begun";
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
 
@@ -94,7 +96,14 @@ const directTerms = {
 
 type NodeRun = Pick<
   NodeServer,
-  "copyStatus" | "directReads" | "ownerAuthorization" | "httpApp" | "isSuperseded" | "restoring" | "runDirect"
+  | "copyScope"
+  | "copyStatus"
+  | "directReads"
+  | "ownerAuthorization"
+  | "httpApp"
+  | "isSuperseded"
+  | "restoring"
+  | "runDirect"
 > & {
   readonly service: Pick<
     NodeServer["service"],
@@ -103,7 +112,9 @@ type NodeRun = Pick<
 };
 
 /** The parts of the node that the database uses. */
-export type DatabaseNode = Pick<RestartingNode, "ended" | "restarting" | "stop"> & { readonly current: NodeRun };
+export type DatabaseNode = Pick<RestartingNode, "ended" | "isReassignedSince" | "restarting" | "stop"> & {
+  readonly current: NodeRun;
+};
 
 type OpenReply = Exclude<Reply, { type: "not-open" }>;
 type TransportPorts = Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger };
@@ -197,6 +208,22 @@ export class NodeTransport implements Transport {
     return unlessAborted(signal ?? new AbortController().signal, restoring).then(() => this.#whenServing(signal, call));
   }
 
+  guard(): () => void {
+    const run = this.#node.current;
+    return () => {
+      if (this.#node.isReassignedSince(run)) throw failure("NO_SUCH_DATABASE", reassignedText);
+    };
+  }
+
+  /** Binds a call to the database that the node serves now. After a restart, a guest may serve another tenant's. */
+  #inSameDatabase<T>(call: () => T): () => T {
+    const guard = this.guard();
+    return () => {
+      guard();
+      return call();
+    };
+  }
+
   async tokens(request: TokenRequest): Promise<unknown> {
     const reply = await this.#whenServing(null, () =>
       this.#node.current.service.tokens({ ...request, timeoutMs: requestOptions.timeoutMs }, this.#callerUntil(null)),
@@ -209,11 +236,11 @@ export class NodeTransport implements Transport {
 
   /** `Value` is what the node answers to this type of call. A call that a restart has kept from having an effect is repeated after it. */
   async outbox<Value>(call: OutboxCall): Promise<Value> {
+    const serve = (): Promise<OutboxReply> => this.#node.current.service.outbox(call, this.#callerUntil(null));
+    const submit = call.type === "add" ? this.#inSameDatabase(serve) : serve;
     for (;;) {
       if (this.#root.#isClosed) throw closedFailure();
-      const reply = await this.#whenServing(null, () =>
-        this.#node.current.service.outbox(call, this.#callerUntil(null)),
-      );
+      const reply = await this.#whenServing(null, submit);
       if (reply.type === "done") return reply.value as Value;
       const isRefused = reply.type === "not-open" || reply.code === "UNAVAILABLE";
       if (isRefused && this.#node.restarting() !== null) continue;
@@ -228,9 +255,10 @@ export class NodeTransport implements Transport {
 
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
     const { options, timeoutMs } = this.#requestOptions;
-    const reply = await this.#whenServing(signal, () =>
+    const submit = this.#inSameDatabase(() =>
       this.#node.current.service.lease({ request, timeoutMs, ...choiceOf(options) }, this.#callerUntil(signal)),
     );
+    const reply = await this.#whenServing(signal, submit);
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
     throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
@@ -270,7 +298,7 @@ export class NodeTransport implements Transport {
   /** Retries while the cluster lacks a leader. Each attempt needs a new call, because the node takes ownership of its body. */
   async #reply(call: () => ServiceCall, signal: AbortSignal | null, first: Reply | null = null): Promise<OpenReply> {
     const { clock, timers } = this.#ports;
-    const submit = (): Reply | Promise<Reply> => this.#node.current.service.submit(call(), this.#callerUntil(signal));
+    const submit = this.#inSameDatabase(() => this.#node.current.service.submit(call(), this.#callerUntil(signal)));
     for (let failures = 0, endMs = 0; ; failures++) {
       const given = failures === 0 ? first : null;
       if (given === null) signal?.throwIfAborted();
@@ -350,11 +378,11 @@ export class NodeTransport implements Transport {
   }
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
+    const findApp = this.#inSameDatabase(() => this.#node.current.httpApp());
     const options = { method: "POST", body: await sendable(data), signal, duplex: "half" } as RequestInit;
     const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
-    const { status, body } = await this.#whenServing(signal, async () =>
-      (await this.#node.current.httpApp()).importAs(this.#callerUntil(signal), own),
-    );
+    const app = await this.#whenServing(signal, findApp);
+    const { status, body } = await app.importAs(this.#callerUntil(signal), own);
     return status === 200 ? { result: JSON.parse(String(body)) } : { status, message: String(body) };
   }
 
@@ -363,7 +391,9 @@ export class NodeTransport implements Transport {
     const isAddress = typeof input === "string" || input instanceof URL;
     const given = isAddress ? new Request(new URL(input, "http://localhost"), options) : input;
     const request = this.#name === null ? given : new Request(withDatabase(given.url, this.#name), given);
+    const run = this.#node.current;
     await this.#node.restarting();
+    if (this.#node.isReassignedSince(run)) return new Response(`${reassignedText}\n`, { status: 404 });
     return (await this.#node.current.httpApp()).fetch(withOwnBody(request));
   }
 

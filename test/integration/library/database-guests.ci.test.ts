@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
+import type { Transaction } from "../../../src/core/client/mod.ts";
 import { administer, allRows, EmbeddedFleet, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { filesWith } from "../../support/guests.ts";
 
@@ -178,6 +179,41 @@ test("an open guest moves to the database of each new token, and keeps no saved 
   expect(await rowsOf(till.database("shop"))).toBe("of-shop");
   expect(existsSync(fleet.path("till/replaced.sqlite"))).toBe(false);
   expect(fleet.lines.join()).not.toContain("damag");
+});
+
+test("calls that began before a guest got another database don't write to that one", async () => {
+  const { fleet, hub, hubToken } = await startShops();
+  const till = await fleet.guest("till", { hubToken, level: "linearizable" });
+  const astray = "INSERT INTO t VALUES('astray')";
+  const begun = Promise.withResolvers<void>();
+  const moved = Promise.withResolvers<void>();
+  const slow = async (tx: Transaction): Promise<void> => {
+    await moved.promise;
+    await tx.execute(astray);
+  };
+  const halfDone = async (tx: Transaction): Promise<void> => {
+    await tx.execute(astray);
+    begun.resolve();
+    await slow(tx);
+  };
+  const calls: Promise<unknown>[] = [slow, halfDone].map((work) => till.transaction(work, "parallel"));
+  await begun.promise;
+  const otherToken = readFileSync(await fleet.token(hub, "other", { db: "other" }), "utf8");
+  await hub.tokens.drop("shop");
+  await reports(till, "withdrawn");
+  calls.push(
+    till.execute(astray),
+    till.batch([astray]),
+    ...[1, 2].map(() => till.transaction((tx) => tx.execute(astray))),
+  );
+  const outcomes = Promise.allSettled(calls);
+  fleet.write("shop.token", otherToken);
+  await expect.poll(() => rowsOf(till), { timeout: 30_000 }).toContain("of-other");
+  moved.resolve();
+  const reasons = (await outcomes).map((one) => (one.status === "rejected" ? String(one.reason) : "done"));
+  await till.execute("INSERT INTO t VALUES('later')");
+  expect(await rowsOf(hub.database("other"))).toBe("of-other later");
+  expect(reasons).toEqual(calls.map(() => expect.stringContaining("was given another database")));
 });
 
 test("a guest of one database whose page is damaged copies it again", async () => {

@@ -36,7 +36,13 @@ export class Embedded {
     const process = present(node.process, "the node runs");
     const { ports } = process;
     const server = present(this.#serverOf(process), "the node has started");
-    const embedded = { current: server, ended: server.ended, restarting: () => null, stop: () => server.stop() };
+    const embedded = {
+      current: server,
+      ended: server.ended,
+      restarting: () => null,
+      isReassignedSince: () => false,
+      stop: () => server.stop(),
+    };
     const transport = new NodeTransport(embedded, () => {}, { ...ports, log: { log: () => {} } }, linearizable);
     const queue = new TransactionQueue(ports.timers, { openMax: 256, lockMsMax: 5000 });
     const db = withOutbox(new ClientDatabase(transport, queue, new HeldLeases(ports)), (call) =>

@@ -40,6 +40,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
       tokens: unused,
       watch: unused,
     },
+    copyScope: { type: "all-databases" } as const,
     isSuperseded: false,
     httpApp: unused,
     copyStatus: unused,
@@ -54,6 +55,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     current,
     ended: new Promise<never>(() => undefined),
     restarting: () => null,
+    isReassignedSince: () => false,
     stop: async () => {
       seen.push("stop");
       return done(null);

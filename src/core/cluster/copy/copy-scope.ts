@@ -34,6 +34,11 @@ export function decideScope({ held, granted, hasData }: ScopeFacts): ScopeDecisi
   return hasData() ? "refuse" : "record";
 }
 
+export const isSameScope = (one: CopyScope, other: CopyScope): boolean =>
+  one.type === "one-database" && other.type === "one-database"
+    ? one.database === other.database
+    : one.type === other.type;
+
 const allText = "all";
 const recordOf = (dir: string): string => `${dir}/raft/scope`;
 const textOf = (database: DatabaseIdentity | null): string => `${database ?? allText}\n`;

@@ -2,5 +2,6 @@
 
 export { CopyErasure, readErasures } from "./copy-erasure.ts";
 export { CopyKeeper, type CopyStatus } from "./copy-keeper.ts";
+export { type CopyScope, isSameScope } from "./copy-scope.ts";
 export { type DamagePolicy, firstDamagePolicy, nextDamagePolicy, stopOnDamage } from "./damage-policy.ts";
 export { prepareCopy, withKnownVoters } from "./startup.ts";
