@@ -85,6 +85,7 @@ const liveIntervalMs = 100;
 /** Belongs to no history, so a change stream that resumes after it begins with a reset. */
 const foreignEventId = "superseded";
 const reassignedText = "this guest was given another database after the call had begun";
+const noLeaderText = "the cluster has no leader, or this node can't reach it";
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
 
@@ -312,9 +313,17 @@ export class NodeTransport implements Transport {
       // The node has already waited for as long as an election takes, and this application expects to be offline for longer.
       if (reply.type === "no-leader" && this.consistency.level === "none") return reply;
       endMs ||= clock.monotonicMs() + retryMs;
-      if (clock.monotonicMs() >= endMs) return reply;
+      if (clock.monotonicMs() >= endMs) return this.#withOfflineAdvice(reply);
       await delay(timers, backoffMs(failures), signal ?? undefined);
     }
+  }
+
+  /** A guest or read replica knows why it has no leader, and its application may only have wanted to read. */
+  #withOfflineAdvice(reply: OpenReply): OpenReply {
+    const problem = reply.type === "no-leader" ? this.#node.current.copyStatus()?.problem : undefined;
+    if (problem === undefined) return reply;
+    const message = `${noLeaderText} (${problem}): to read the local copy meanwhile, open it with level: "none"`;
+    return { type: "error", code: "UNAVAILABLE", message };
   }
 
   async *events(source: EventSource, signal: AbortSignal | null): AsyncGenerator<readonly NodeEvent[], void> {
@@ -428,7 +437,7 @@ async function textOf(reply: OpenReply): Promise<string> {
 }
 
 function failureOf(refusal: Exclude<Refusal, { type: "not-open" }>): DatabaseError {
-  if (refusal.type !== "text") return failure("UNAVAILABLE", "the cluster has no leader, or this node can't reach it");
+  if (refusal.type !== "text") return failure("UNAVAILABLE", noLeaderText);
   const { code, status, message } = refusal;
   if (message === protocolTexts.staleRead) return staleFailure();
   return failure(code.startsWith("IDEMPOTENCY_") ? code : refusalCode(status, message), message);

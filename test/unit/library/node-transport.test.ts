@@ -43,7 +43,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     copyScope: { type: "all-databases" } as const,
     isSuperseded: false,
     httpApp: unused,
-    copyStatus: unused,
+    copyStatus: () => ({ hasLeader: false, ageMs: 0, problem: "no connection to the hub" }),
     restoring: () => null,
     runDirect: () => null,
     ownerAuthorization: () => null,
@@ -153,4 +153,14 @@ test("embedded writes that start together keep their order when the node can't u
   const statements = ["INSERT INTO t VALUES(1)", "CREATE TABLE u(a)", "INSERT INTO t VALUES(2)"];
   await Promise.allSettled(statements.map((sql) => db.execute(sql)));
   expect(seen).toEqual(statements);
+});
+
+test("a call that fails because the copy gets no updates says why, and how to read the copy", async () => {
+  const { db, time } = openNoting(undefined, "", Array(1_000).fill({ type: "no-leader" }));
+  const failed = db.batch(["SELECT 1"]).catch((error) => error);
+  await time.pass(60_000);
+  expect(await failed).toMatchObject({
+    code: "UNAVAILABLE",
+    message: expect.stringMatching(/no leader.*no connection to the hub.*level: "none"/),
+  });
 });

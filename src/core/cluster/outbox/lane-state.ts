@@ -9,6 +9,7 @@ const batchBytes = { min: 4 * 1024, max: 512 * 1024, growth: 4 } as const;
 const pauseMs = { min: 100, max: 10_000, perRefusedByte: 2.5 } as const;
 /** A write that runs out of time or memory is tried so often, with pauses that double. They add up to a minute. */
 const suspectTries = { max: 5, firstPauseMs: 4_000 } as const;
+const heldAdvice = "to give up on these writes and read them, call DELETE /outbox/held or rejectHeld()";
 
 export interface LaneState {
   /** Why its writes wait, or null. */
@@ -44,15 +45,18 @@ export type BatchEnd = { readonly refusedBytes: number } & (
 export const isLastTry = ({ suspectCount }: LaneState): boolean => suspectCount >= suspectTries.max - 1;
 
 export function nextLaneState(before: LaneState, end: BatchEnd): LaneState {
-  if (end.type !== "answered") return { ...waiting(before, end.reason, end), isHeld: end.type === "held" };
+  if (end.type === "held") return { ...waiting(before, `${end.reason}: ${heldAdvice}`, end), isHeld: true };
+  if (end.type !== "answered") return waiting(before, end.reason, end);
   // A hub that stops early, because writes are slow or rejected, would get the rest of each batch many times over.
   const wantedBytes = end.refusedBytes > 0 ? 2 * end.settledBytes : before.batchBytesMax * batchBytes.growth;
   const batchBytesMax = Math.min(batchBytes.max, Math.max(batchBytes.min, wantedBytes));
   const state = end.hasAdvanced ? { ...flowingLane, batchBytesMax } : before;
   if (end.obstacle === null) return end.hasAdvanced ? state : waiting(state, "the hub has run none of them", end);
-  if (!end.obstacle.isSuspect) return waiting(state, end.obstacle.message, end);
+  // On its own, SQLite's "database or disk is full" would seem to concern the device.
+  const blocked = waiting(state, `the hub can't run them now: ${end.obstacle.message}`, end);
+  if (!end.obstacle.isSuspect) return blocked;
   return {
-    ...waiting(state, end.obstacle.message, end),
+    ...blocked,
     pauseMs: suspectTries.firstPauseMs * 2 ** state.suspectCount,
     suspectCount: state.suspectCount + 1,
   };

@@ -216,7 +216,9 @@ export class Outbox {
     this.#sender.retryNow();
     await this.#conditions.until(() => stopping.aborted || isSettled(), timeoutMs);
     if (!isSettled()) {
-      const problem = stopping.aborted ? "the node is stopping" : (this.#sender.problem ?? "they are still being sent");
+      const problem = stopping.aborted
+        ? "the node is stopping"
+        : (this.#sender.problem ?? "the hub has not confirmed them yet");
       return unavailable(`some writes are still pending, and stay in the outbox: ${problem}`);
     }
     if (!(await this.#sender.isCopied(Math.max(0, endMs - ports.clock.monotonicMs()))))

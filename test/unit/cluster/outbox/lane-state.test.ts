@@ -29,7 +29,9 @@ test.each<[string, BatchEnd[], object]>([
     [...times(4, slow), { ...slow, hasAdvanced: true }],
     { suspectCount: 1 },
   ],
-  ["a lane is held", [held], { isHeld: true }],
+  ["a full disk is said to be the hub's", [full], { problem: "the hub can't run them now: full" }],
+  ["so is a timeout", [slow], { problem: "the hub can't run them now: slow" }],
+  ["a lane is held", [held], { isHeld: true, problem: expect.stringMatching(/^gone.*DELETE \/outbox\/held/) }],
   ["only the last answer holds a lane", [held, cut], { isHeld: false }],
 ])("%s", (_, ends, expected) => {
   const state = ends.reduce(nextLaneState, flowingLane);
