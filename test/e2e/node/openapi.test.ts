@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { messageOf } from "../../../src/core/base/mod.ts";
 import { eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import { keyFile } from "../../support/fixed-key.ts";
+import { idleGuest } from "../../support/guests.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { checkResponse, type DescribedOperation, operationsOf } from "../../support/openapi-description.ts";
 import { messageOf as protobuf } from "../../support/protobuf-library.ts";
@@ -191,6 +192,27 @@ async function runTokens(api: DescribedClient): Promise<void> {
   for (const status of [200, 404]) await api.call("dropToken", "", { status });
 }
 
+/** Only a guest has an outbox. */
+async function runOutbox(api: DescribedClient, hubUrl: string): Promise<void> {
+  const body = { perms: ["replicate", "execute"] };
+  const tokenFile = join(workspace(), "till.token");
+  writeFileSync(tokenFile, await api.call("createToken", "", { path: "till", body }));
+  const guest = await idleGuest("bun", hubUrl, tokenFile);
+  await guest.start();
+  const { url } = guest;
+  await api.call("addToOutbox", "", { status: 501 });
+  await api.call("addToOutbox", "db=missing", { url, status: 404 });
+  await api.call("addToOutbox", "", { url, body: ["nonsense"] });
+  const rejectedId = async (): Promise<string> =>
+    JSON.parse(String(await api.call("flushOutbox", "timeout=1m&pretty", { url }))).rejected[0].id;
+  const path = await rejectedId();
+  await api.call("getOutbox", `after=${path}&limit=1`, { url });
+  for (const status of [200, 404]) await api.call("resendRejected", "", { url, path, status });
+  await api.call("forgetRejected", "", { url, path: await rejectedId() });
+  for (const id of ["resendAllRejected", "forgetAllRejected", "rejectHeld"]) await api.call(id, "", { url });
+  await guest.kill();
+}
+
 async function runWorkload(api: DescribedClient): Promise<void> {
   await openTransaction(api);
   const { activity } = JSON.parse(String(await api.call("listActivity")));
@@ -239,6 +261,7 @@ test.for(runtimesFor("bun"))("every operation's responses on %s match /openapi.j
   await eventually(() => api.call("getReadiness"));
   for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runTokens, runWorkload, runOthers])
     await run(api);
+  await runOutbox(api, first.url);
   const ofCluster = ["stepDown", "removeNode"];
   for (const { operationId: id } of api.operations)
     if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);

@@ -261,6 +261,10 @@ const databases: readonly HttpCase[] = [
   call("DELETE", "/databases/template"),
   read("SELECT * FROM orders", "&db=acme&level=strong"),
   post("/erase"),
+  get("/outbox"),
+  post("/outbox", ["DELETE FROM orders"]),
+  ...["flush", "rejected", "rejected/none"].map((path) => post(`/outbox/${path}`)),
+  ...["held", "rejected", "rejected/none"].map((path) => call("DELETE", `/outbox/${path}`)),
   get("/activity"),
   call("DELETE", "/activity/none"),
   // Only empty statistics are the same in every run.
