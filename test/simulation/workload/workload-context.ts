@@ -130,7 +130,6 @@ const refusals = [
   "context canceled",
   "canceled by an administrator",
   "too many large results are being streamed: try again later",
-  "timed out waiting for a turn to read",
   "queue is closed",
   "execute timeout, and nothing of this request was written",
   "no such database",

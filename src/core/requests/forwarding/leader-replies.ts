@@ -21,7 +21,7 @@ import {
   unavailable,
   unknownOutcome,
 } from "../../sql/results/mod.ts";
-import { turnTimeout, unsoundReply } from "../local/mod.ts";
+import { unsoundReply } from "../local/mod.ts";
 import { type Attempt, refusedAttempt } from "./leader-retry.ts";
 
 /** The index after which row changes are captured, or an error message. */
@@ -182,7 +182,7 @@ export const indexMapping: ReplyMapping<LogIndex | null | Reply, "read-index"> =
 
 export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   answered: (_value, body, { address }) => ({ type: "stream", body: streamOf(body), servedBy: address }),
-  refused: (failure) => (failure.message === turnTimeout.message ? turnTimeout : operationReply(failure)),
+  refused: operationReply,
   unauthorized: notAuthorized("backup"),
   isRetryable: true,
 };

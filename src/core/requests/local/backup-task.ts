@@ -4,8 +4,8 @@ import { type BackupReply, ownCaller } from "../../service/mod.ts";
 import { refusal, textReply } from "../../sql/results/mod.ts";
 import type { BackupCommand, ThreadResult } from "../../storage/work/mod.ts";
 import { type Activity, endedReply, hasEnded } from "./activity.ts";
-import { ReadTask, type ReadWait } from "./read-task.ts";
-import { type NotLeader, refusalReply, turnTimeout } from "./refusal-reply.ts";
+import { ReadTask } from "./read-task.ts";
+import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 
 /** A backup fails if its client has waited this long for the next chunk. */
@@ -18,22 +18,15 @@ export class BackupTask extends ReadTask {
   readonly work: BackupCommand;
   readonly #reply = Promise.withResolvers<BackupReply | NotLeader>();
   readonly #finished: () => void;
-  readonly #wait: ReadWait;
   #stalledMs = 0;
   #checkedMs = 0;
   #isEnded = false;
 
   /** `finished` is called when the last byte has been produced. */
-  constructor(
-    host: RequestContext,
-    command: BackupCommand & ReadWait,
-    connection: ConnectionInfo,
-    finished: () => void,
-  ) {
+  constructor(host: RequestContext, command: BackupCommand, connection: ConnectionInfo, finished: () => void) {
     const { format, vacuum, tables, database } = command;
     super(host, connection, database);
     this.work = { format, vacuum, tables, database };
-    this.#wait = command;
     this.#finished = finished;
   }
 
@@ -83,11 +76,6 @@ export class BackupTask extends ReadTask {
   }
 
   override checkTime(nowMs: number): void {
-    if (this.withdrawIfOverdue(nowMs, this.#wait)) {
-      this.#reply.resolve(turnTimeout);
-      this.host.end(this);
-      return;
-    }
     if (this.body?.isStarved) this.#stalledMs += Math.min(nowMs - this.#checkedMs, checkMsMax);
     this.#checkedMs = nowMs;
     if (!this.body?.isStarved || this.#stalledMs < stalledMsMax) return;

@@ -23,7 +23,6 @@ export {
   type LocalReply,
   type NotLeader,
   refusalReply,
-  turnTimeout,
   type UnknownOutcome,
   unsoundReply,
 } from "./refusal-reply.ts";
@@ -43,7 +42,6 @@ export {
   mustMove,
   needsSession,
   refusalMsMax,
-  refusalMsOf,
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";

@@ -10,7 +10,6 @@ import {
   refusal,
   type TextReply,
   textReply,
-  unavailable,
 } from "../../sql/results/mod.ts";
 
 /** This node is not the leader, and the request has had no effect. `isRead` is true for a read-only request. */
@@ -31,11 +30,6 @@ export interface UnknownOutcome {
 
 /** The reply to a client that no longer waits. */
 export const canceled: ErrorReply = errorReply(plainFailure("context canceled"));
-
-/** The reply to a read or a backup whose `timeout` has expired before its turn came. */
-export const turnTimeout: TextReply = unavailable(
-  "timed out waiting for a turn to read: try again later, or with a longer timeout",
-);
 
 const refusalTexts = {
   full: "too many requests in progress",

@@ -50,7 +50,6 @@ import {
   type NodeWork,
   type NotLeader,
   refusalMsMax,
-  refusalMsOf,
   refusalReply,
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller, GuestRow } from "../../service/mod.ts";
@@ -421,14 +420,8 @@ export class PeerService {
       requestOptions: { ...requestOptions, level },
       isForwarded: true,
       startByMs,
-      readByMs: this.#readByMs(call.deadlineMs - arrivedMs, requestOptions.timeoutMs),
       followerWait: call.args.isExtensible ? followerWait : undefined,
     } as NodeWork;
-  }
-
-  /** A follower stops waiting after `callMs`, which start anew once a large body has arrived. It should learn why before that. */
-  #readByMs(callMs: number, timeoutMs = callMs): number {
-    return this.#options.host.nowMs() + callMs - refusalMsOf(timeoutMs);
   }
 
   async #run(
@@ -483,10 +476,8 @@ export class PeerService {
   }
 
   async #backup(call: IncomingCall<"backup" | "dump">): Promise<OutgoingReply<"backup">> {
-    const { host, local } = this.#options;
-    host.metrics.cluster.num_backup_req++;
-    const readByMs = this.#readByMs(call.deadlineMs - host.nowMs());
-    const reply: BackupReply | NotLeader = await local.backup({ ...call.args, readByMs }, callerOf(call));
+    this.#options.host.metrics.cluster.num_backup_req++;
+    const reply: BackupReply | NotLeader = await this.#options.local.backup(call.args, callerOf(call));
     if (reply.type !== "stream") return this.#refused(reply);
     const warn = (reason: string): void => this.#options.log.log("cluster", `a backup is incomplete: ${reason}`);
     return { type: "answered", value: {}, ...reported(reply.body, warn), isOwned: true };

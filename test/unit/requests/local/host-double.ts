@@ -73,8 +73,6 @@ export class HostDouble implements RequestContext {
   );
   readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
-    isWaiting: () => false,
-    withdraw: () => false,
     stop: () => {},
     credit: () => {},
     openSession: () => null,
