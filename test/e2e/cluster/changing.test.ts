@@ -195,10 +195,7 @@ describe("shrinking a cluster", () => {
     await leader.stop();
     const lone = await startCluster(["bun"]);
     const { status, text } = await remove(lone.node(1), "n1");
-    expect([status, text]).toEqual([
-      500,
-      "need at least one voter in configuration: {[]}; this node is the last voter, so add another one first\n",
-    ]);
+    expect([status, text]).toEqual([500, "need at least one voter in configuration: {[]}\n"]);
   });
 
   variant("a removed node that restarts with -join waits for a leader, and then rejoins", async () => {

@@ -13,10 +13,6 @@ export type ChangeResult =
   /** The change may still happen. */
   | { readonly type: "undecided"; readonly reason: string };
 
-/** It begins with rqlite's text, which clients may look for. */
-const lastVoterText =
-  "need at least one voter in configuration: {[]}; this node is the last voter, so add another one first";
-
 /** Bounds the wait until a change can begin. */
 export interface WaitLimit {
   /** Monotonic time. */
@@ -36,7 +32,7 @@ export function membersOutcome(end: ClusterOutcome): ChangeResult | "later" {
     case "leadership transfer in progress":
       return "later";
     case "no voter left":
-      return { type: "refused", reason: lastVoterText };
+      return { type: "refused", reason: "need at least one voter in configuration: {[]}" };
     case "undecided":
       return { type: "undecided", reason: lossTexts["leadership-lost"] };
     case "shutdown":

@@ -30,3 +30,8 @@ test("a failed leadership transfer is reported only to clients that wait for it"
   expect(stepdownOutcome(end, false)).toEqual({ type: "done" });
   expect(stepdownOutcome({ type: "declined", reason: "not leader" }, false)).toEqual({ type: "not-leader" });
 });
+
+test("the removal of the last voter is refused in exactly rqlite's words", () => {
+  const reason = "need at least one voter in configuration: {[]}";
+  expect(membersOutcome({ type: "declined", reason: "no voter left" })).toEqual({ type: "refused", reason });
+});
