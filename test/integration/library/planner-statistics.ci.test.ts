@@ -89,11 +89,8 @@ test("the leader analyzes large tables and counts the small ones of the default 
     await pass();
     expect(Number(await lastIndex()) - Number(before)).toBe(0);
   };
-  await pass();
   await expectNoWrite();
-  expect(await analyzedTables(node)).toEqual([]);
-  expect(await countOf(node, `it's "1"`)).toBe("9999");
-  for (const db of [small, node.database("large")]) await expect(analyzedTables(db)).rejects.toThrow("no such table");
+  for (const db of [small, ...databases]) await expect(analyzedTables(db)).rejects.toThrow("no such table");
   for (const db of databases)
     await db.exec(`INSERT INTO "it's ""1""" VALUES(0); CREATE INDEX none ON "it's ""1"""(v) WHERE v < 0;
       ${series(10_000)} INSERT INTO notes SELECT 'tea' FROM s`);
@@ -107,7 +104,7 @@ test("the leader analyzes large tables and counts the small ones of the default 
 });
 
 test("the statistics of a small table stay until its size has changed tenfold", async () => {
-  const { node, pass, databases } = await optimizing();
+  const { pass, databases } = await optimizing();
   for (const db of databases) {
     await db.exec(`${table("kept", 50)}; ${table("grown", 1)}; ${table("emptied", 20_000)}; ANALYZE; ${padding}`);
     await db.exec(
@@ -117,9 +114,7 @@ test("the statistics of a small table stay until its size has changed tenfold", 
   await pass();
   for (const db of databases) {
     expect(await analyzedTables(db)).toEqual(["kept"]);
-    expect([await countOf(db, "grown"), await countOf(db, "emptied")]).toEqual(
-      db === node ? ["5001", "100"] : [undefined, undefined],
-    );
+    expect([await countOf(db, "grown"), await countOf(db, "emptied")]).toEqual([undefined, undefined]);
     const plan = "EXPLAIN QUERY PLAN SELECT * FROM grown WHERE rowid IN (4, 5, 6)";
     const plans = [await db.query(plan), (await db.batch([plan]))[0]?.rows];
     expect(plans).toMatchObject(Array(2).fill([{ detail: expect.stringContaining("SEARCH") }]));

@@ -33,7 +33,7 @@ export const definesOwnTable = (text: string, code: string): boolean =>
 export const needsLoad = (text: string, code: string): boolean =>
   definesOwnTable(text, code) || dumped.test(code) || (/^(?:drop|insert into) /.test(code) && replacesOwnRows(text));
 
-/** Any request may insert these rows, which nearly every dump of a default database has. */
+/** Any request may insert these rows, which the dump of any database with a large table has. */
 export function insertsStatistics(text: string): boolean {
   const statement = onOwnTable(text);
   return statement?.verb === "insert" && statement.table === "sqlite_stat1";

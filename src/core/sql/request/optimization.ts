@@ -1,7 +1,10 @@
 /**
  * Keeps the planner's statistics current. A large table is analyzed as by `PRAGMA optimize`. Full statistics of a small table would make the
  * planner scan it after it has grown, and without any it passes for larger than the analyzed tables, which reverses joins. So only its size
- * is recorded. This uses plain SQL, so `quolite migrate` can run it on nodes of any release.
+ * is recorded. Even that can make a join without an index quadratic once the table has grown, so no size is recorded where it gains
+ * nothing: in a database without a large table, and for an empty table, which is usually waiting to be filled.
+ *
+ * This uses plain SQL, so `quolite migrate` can run it on nodes of any release.
  */
 import { foldCase, quotedName, quotedText } from "../words/mod.ts";
 
@@ -47,16 +50,20 @@ export async function refreshStatistics(db: OptimizedDatabase, kind: DatabaseKin
   const tables = kind === "named" ? [...candidates] : (await db.query(tablesSql)).map(([name]) => `${name}`);
   if (tables.length === 0) return;
   const recorded = await recordedRows(db);
+  const groups: Rows[] = [];
   for (let from = 0; from < tables.length; from += tablesPerRequest) {
     const some = tables.slice(from, from + tablesPerRequest);
-    const counts = await db.query(some.map(countSql).join(" UNION ALL "));
+    groups.push(await db.query(some.map(countSql).join(" UNION ALL ")));
+  }
+  const recordsSizes = kind === "default" && groups.flat().some(([, rows]) => Number(rows) >= analyzedRowsMin);
+  for (const counts of groups) {
     const changes = counts.flatMap(([name, rows]) => {
       const table = `${name}`;
       if (Number(rows) < analyzedRowsMin)
-        return changesForSmall(table, Number(rows), recorded.get(foldCase(table)), kind);
+        return changesForSmall(table, Number(rows), recorded.get(foldCase(table)), recordsSizes);
       return candidates.has(table) ? [`ANALYZE main.${quotedName(table)}`] : [];
     });
-    const creation = kind === "default" && recorded.size === 0 ? [reloadSql] : [];
+    const creation = recordsSizes && recorded.size === 0 ? [reloadSql] : [];
     if (changes.length > 0) await db.execute([limitSql, ...creation, ...changes, reloadSql]);
   }
 }
@@ -77,12 +84,12 @@ function changesForSmall(
   table: string,
   rows: number,
   recorded: number | undefined,
-  kind: DatabaseKind,
+  recordsSizes: boolean,
 ): readonly string[] {
   const size = Math.max(rows, recordedRowsMin);
   if (recorded !== undefined && rows <= recorded * outdatedFactor && recorded <= size * outdatedFactor) return [];
   const statistics = `main.sqlite_stat1 WHERE tbl = ${quotedText(table)} COLLATE NOCASE`;
   const deletion = `DELETE FROM ${statistics} AND (SELECT ifnull(${recordedSize}, 0) FROM ${statistics}) = ${recorded}`;
   const insertion = `INSERT INTO main.sqlite_stat1 SELECT ${quotedText(table)}, NULL, '${size}' WHERE NOT EXISTS (SELECT 1 FROM ${statistics})`;
-  return [...(recorded === undefined ? [] : [deletion]), ...(kind === "default" ? [insertion] : [])];
+  return [...(recorded === undefined ? [] : [deletion]), ...(recordsSizes && rows > 0 ? [insertion] : [])];
 }

@@ -45,50 +45,71 @@ describe("the statistics that a pass leaves", () => {
   const analyzed = (count: number): string => `${indexed}; ${sized(count)}; ANALYZE`;
   const counted = (count: number, table = "t"): string =>
     `${indexed}; ANALYZE; INSERT INTO sqlite_stat1 VALUES('${table}', NULL, '${count}')`;
-  const large = `CREATE TABLE big(v); ${series(1, 10_000)} INSERT INTO big SELECT i FROM n`;
+  const large = `CREATE TABLE big(v); ${series(1, 10_000)} INSERT INTO big SELECT i FROM n; ANALYZE big`;
 
   function statistics(connection: SqlConnection): string {
-    if (!connection.hasTable("sqlite_stat1")) return "none";
-    return rows(connection, "SELECT concat_ws(' ', tbl, idx, stat) FROM sqlite_stat1 ORDER BY 1").join(", ");
+    if (!connection.hasTable("sqlite_stat1")) return "";
+    return rows(connection, "SELECT concat_ws(' ', tbl, idx, stat) FROM sqlite_stat1 WHERE tbl <> 'big'").join(", ");
   }
 
-  // The last two columns are the results in the default database and in a named one.
+  // The last two columns are the results in a default database with a large table, and in any other.
   test.each([
-    ["an empty table", indexed, 0, "t 100", "none"],
-    ["a tiny table", indexed, 1, "t 100", "none"],
-    ["a small table", indexed, 9999, "t 9999", "none"],
-    ["a small table without an index", plain, 101, "t 101", "none"],
-    ["a table without row IDs", "CREATE TABLE t(v PRIMARY KEY) WITHOUT ROWID", 500, "t 500", "none"],
+    ["an empty table", indexed, 0, "", ""],
+    ["a tiny table", indexed, 1, "t 100", ""],
+    ["a small table", indexed, 9999, "t 9999", ""],
+    ["a small table without an index", plain, 101, "t 101", ""],
+    ["a table without row IDs", "CREATE TABLE t(v PRIMARY KEY) WITHOUT ROWID", 500, "t 500", ""],
     ["a large table", indexed, 10_000, "t i 10000 1", "same"],
-    ["a small table beside a large one", `${large}; ${indexed}`, 20, "big 10000, t 100", "big 10000"],
-    ["a small table that 0.7.0 has left out", `${large}; ANALYZE; ${indexed}`, 20, "big 10000, t 100", "big 10000"],
-    ["a table whose statistics were deleted", `${analyzed(5)}; DELETE FROM sqlite_stat1`, 5, "t 100", ""],
+    ["deleted statistics", `${analyzed(5)}; DELETE FROM sqlite_stat1 WHERE tbl = 't'`, 5, "t 100", ""],
     ["an analyzed table", analyzed(5), 5, "t i 5 1", "same"],
     ["an analyzed table with a new index", `${analyzed(5)}; CREATE INDEX j ON t(-v)`, 5, "t i 5 1", "same"],
     ["an analyzed table that has grown tenfold", analyzed(5), 50, "t i 5 1", "same"],
     ["an analyzed table that has grown further", analyzed(5), 90, "t 100", ""],
     ["an analyzed table that has shrunk tenfold", analyzed(5000), 500, "t i 5000 1", "same"],
     ["an analyzed table that has shrunk further", analyzed(5000), 200, "t 200", ""],
-    ["a large table that was emptied", analyzed(20_000), 0, "t 100", ""],
+    ["a large table that was emptied", analyzed(20_000), 0, "", ""],
     ["an empty table with a count", counted(100), 0, "t 100", "same"],
     ["a counted table that has grown tenfold", counted(100), 1000, "t 100", "same"],
     ["a counted table that has grown further", counted(100), 1001, "t 1001", ""],
     ["a counted table that has become large", counted(9000), 10_000, "t i 10000 1", "same"],
     ["a counted table that was nearly emptied", counted(9000), 1, "t 100", ""],
     ["a table with a user's count in another case", counted(7, "T"), 7, "T 7", "same"],
-  ])("%s", async (_title, schema, count, inDefault, inNamed) => {
-    const expected = { default: inDefault, named: inNamed === "same" ? inDefault : inNamed };
-    for (const kind of ["default", "named"] as const) {
-      const connection = connect(`${schema}; ${sized(count)}`);
+  ])("%s", async (_title, schema, count, withCounts, withoutCounts) => {
+    const otherwise = withoutCounts === "same" ? withCounts : withoutCounts;
+    for (const [kind, other, expected] of [
+      ["default", large, withCounts],
+      ["default", "", otherwise],
+      ["named", large, otherwise],
+    ] as const) {
+      const connection = connect(`${other}; ${schema}; ${sized(count)}`);
       const before = statistics(connection);
-      expect(await pass(connection, kind)).toBe(before === expected[kind] ? 0 : 1);
-      expect(statistics(connection)).toBe(expected[kind]);
+      expect(await pass(connection, kind)).toBe(before === expected ? 0 : 1);
+      expect(statistics(connection)).toBe(expected);
       expect(await pass(connection, kind)).toBe(0);
     }
   });
 
+  test("a database without a large table gets no table of statistics, which its dumps would contain", async () => {
+    const connection = connect(`${indexed}; ${sized(9999)}`);
+    await pass(connection);
+    expect(connection.hasTable("sqlite_stat1")).toBe(false);
+  });
+
+  test.each([
+    ["a database that was small", sized(30)],
+    ["a table that was empty", large],
+  ])("a join without an index stays linear in %s at the last pass", async (_title, state) => {
+    const connection = connect(`${indexed}; CREATE TABLE u(v); ${state}`);
+    await pass(connection);
+    const plan = rows(
+      connection,
+      "EXPLAIN QUERY PLAN SELECT * FROM t LEFT JOIN u USING(v) WHERE t.v BETWEEN 1 AND 9000",
+    );
+    expect(plan.join()).toContain("AUTOMATIC");
+  });
+
   test.each([indexed, analyzed(1)])("a user's analysis during the pass is kept after %s", async (schema) => {
-    const connection = connect(`${schema}; ${sized(50)}`);
+    const connection = connect(`${large}; ${schema}; ${sized(50)}`);
     expect(await pass(connection, "default", "ANALYZE")).toBe(1);
     expect(statistics(connection)).toBe("t i 50 1");
   });
@@ -151,7 +172,7 @@ describe("the cost of ordinary queries, in VM steps", () => {
     const grown = stepsOf(connection, workload);
     await pass(connection);
     const settled = stepsOf(connection, workload);
-    rows(connection, "DELETE FROM sqlite_stat1");
+    rows(connection, "ANALYZE sqlite_schema; DELETE FROM sqlite_stat1");
     const none = stepsOf(connection, workload);
     rows(connection, "PRAGMA optimize=0x10012");
     const full = stepsOf(connection, workload);
