@@ -5,7 +5,7 @@
  */
 import { codeOf, statementRanges, type Token, tokenAt, wordOf } from "../../sql/words/mod.ts";
 import { plainWords } from "./conventions.ts";
-import { mayUndo, onlyAdds, statementsOf, undoes } from "./undoing.ts";
+import { dropsUnused, mayUndo, onlyAdds, statementsOf, undoes } from "./undoing.ts";
 
 /** A `doubtful` comment stops the step. A `lookalike` only reads like a marker, so the SQL after it runs with a warning. */
 export type Marker = "up" | "down" | "doubtful" | "lookalike";
@@ -136,8 +136,12 @@ export function commentAboveUndo(sql: string, comments: readonly Token[]): Token
     const isDown = word.startsWith("down");
     const isHeading = plainWords.restOfHeading.test(rest) || (isDown && rest.startsWith(" migration"));
     const above = parts.slice(0, at + 1).flat();
-    if (above.some(({ effects }) => effects.length > 0)) return undoes(parts.slice(at + 1).flat(), above, isHeading);
-    return isDown && isHeading && isLoneDown(sql, comment, comments);
+    if (above.every(({ effects }) => effects.length === 0))
+      return isDown && isHeading && isLoneDown(sql, comment, comments);
+    const below = parts.slice(at + 1).flat();
+    const hasOwnSql = /;\s*$/.test(rest) && quotesSql([rest.replace(/^\W+/, "")]);
+    const isRemark = hasOwnSql || (!isHeading && plainWords.everyday.test(word + rest));
+    return isRemark ? undoes(below, above, false) && dropsUnused(below, above) : undoes(below, above, isHeading);
   });
 }
 
@@ -149,9 +153,9 @@ function isLoneDown(sql: string, { start, end, text }: Token, comments: readonly
   const up = comments.findLast((one) => one.start < (tokenAt(sql, end)?.start ?? 0) && plainWords.up.test(one.text));
   if (up && (up.start > start || !mayLoseData(code))) return false;
   const isPaired = hasDescription && up !== undefined && !plainWords.bare.test(up.text);
-  const deniesUndoing = /: (?:none|irreversible|not possible)\W*$/i.test(text);
   const isRemoving = (line: string): boolean => describesRemoval([line], `; ${code}`);
-  if (isPaired || deniesUndoing || quotesSql(remarks)) return remarks.some(isRemoving);
+  if (isPaired || plainWords.noteOnRemoval.test(text.toLowerCase()) || quotesSql(remarks))
+    return remarks.some(isRemoving);
   if (!hasDescription && remarks.join("") === "") return /(?:^|; )(?:drop|delete|update|alter [^;]* drop)\b/.test(code);
   if (!/(?:^|; )(?:create|insert)\b/.test(code))
     return rowRemoval.test(code) || (!hasDescription && removal.test(code));

@@ -34,7 +34,8 @@ export function mayUndo(later: string, earlier: string): boolean {
 
 /**
  * Returns whether `later` takes back a change of `earlier`. Updating other rows doesn't, nor does removing a scratch object. A forward step
- * may create again an index, a view or a trigger that it has dropped, and a rebuild also its table. Under a heading, the same SQL restores them.
+ * may create again an index, a view or a trigger that it has dropped, and a table after IF EXISTS or in a rebuild. Under a heading, the same SQL
+ * restores them.
  */
 export function undoes(later: readonly Statement[], earlier: readonly Statement[], isUnderHeading: boolean): boolean {
   const all = [...earlier, ...later];
@@ -48,8 +49,8 @@ export function undoes(later: readonly Statement[], earlier: readonly Statement[
   ).filter((effect) => !scratch.has(keyOf(effect)));
 
   const isRebuild = carriers.length > 0 && !isUnderHeading;
-  const isRedefinition = ({ verb, names: [, kind] }: Statement): boolean =>
-    verb === "drop" && kind !== "table" && !isUnderHeading;
+  const isRedefinition = ({ verb, names: [, kind, next] }: Statement): boolean =>
+    verb === "drop" && (kind !== "table" || next === "if") && !isUnderHeading;
   const done = distinctEffects(earlier.filter((statement) => !isRedefinition(statement))).filter(
     ({ type, part }) => !(isRebuild && type === "remove" && !part),
   );
@@ -68,6 +69,16 @@ export function undoes(later: readonly Statement[], earlier: readonly Statement[
     effect.part !== undefined && suspects.some((other) => other.part !== "rows" && discards(other, effect));
 
   return done.some(isReversed) || done.some(isUndoneByRebuild) || distinctEffects(uncopied).some(isLost);
+}
+
+/** Returns whether `later` removes an object or a column that `earlier` has added, without using it in another statement. */
+export function dropsUnused(later: readonly Statement[], earlier: readonly Statement[]): boolean {
+  const added = new Set(distinctEffects(earlier).flatMap((effect) => (effect.type === "add" ? keyOf(effect) : [])));
+  return distinctEffects(later).some((effect) => {
+    if (effect.type !== "remove" || effect.part === "rows" || !added.has(keyOf(effect))) return false;
+    const name = effect.part?.slice("column ".length) ?? effect.object;
+    return later.filter(({ names }) => names.includes(name)).length === 1;
+  });
 }
 
 /** Returns the tables that take over the rows of a table, and hand them back after it has been replaced with a new one. */

@@ -30,13 +30,22 @@ const sentences = [
   "-- Revert migration 12",
   "/* Roll back to the old layout */",
   "-- Undo/redo history",
+  "-- Reverse the rename",
+  "-- Downgrade path",
+  "-- Downgrade to version 11",
+  "-- Revert by moving the rows back",
+  "-- Rollback the deletion",
+  "-- Undo index removal",
+];
+
+/** These announce no undo SQL: their first word belongs to the application, or they contain that SQL themselves. */
+const everyday = [
   "-- Reverse lookup by name",
   "-- Downgrade trial users",
   "-- Down-sample the rows",
   "-- down payments",
-  "-- Revert by moving the rows back",
-  "-- Rollback the deletion",
-  "-- Undo index removal",
+  "-- Rollback: DROP TABLE other;",
+  "--rollback delete from other;",
 ];
 
 /** The SQL above a comment, and the SQL below it. */
@@ -100,6 +109,7 @@ const forward: readonly Halves[] = [
 /** The same SQL can be a step with its undoing, or one redefinition or rebuild. */
 const ambiguous: readonly Halves[] = [
   ["DROP INDEX i;", "CREATE UNIQUE INDEX i ON t(a);"],
+  ["DROP TABLE IF EXISTS a;\nDROP TABLE IF EXISTS b;", "CREATE TABLE a(x);\nCREATE TABLE b(x);"],
   ["DROP VIEW IF EXISTS v;", "CREATE VIEW v AS SELECT 1;"],
   ["DROP TRIGGER g;", "UPDATE t SET a = 1;\nCREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;"],
   [
@@ -107,6 +117,28 @@ const ambiguous: readonly Halves[] = [
     "CREATE TABLE t(a);\nINSERT INTO t SELECT a FROM c;\nDROP TABLE c;",
   ],
   ["DROP INDEX i;", `${rebuild("a")}\nCREATE INDEX i ON t(a);`],
+];
+
+/** Only its comment can tell this from undo SQL. */
+const reworking: readonly Halves[] = [
+  ["UPDATE t SET a = 'pro' WHERE paid;", "UPDATE t SET a = 'free' WHERE ends < date();"],
+  ["DELETE FROM t;", "INSERT INTO t VALUES(1);"],
+  ["REPLACE INTO t VALUES('a');", "REPLACE INTO t VALUES('b');"],
+  [
+    "CREATE TABLE c AS SELECT avg(a) FROM t GROUP BY b;\nDELETE FROM t;",
+    "INSERT INTO t SELECT * FROM c;\nDROP TABLE c;",
+  ],
+  ["ALTER TABLE t ADD c;\nUPDATE t SET c = a;", "UPDATE t SET a = b, b = c;\nALTER TABLE t DROP c;"],
+  ["ALTER TABLE t DROP c;", "ALTER TABLE t ADD c TEXT;"],
+];
+
+/** It drops what the file has created, without using it. */
+const discarding: readonly Halves[] = [
+  ["CREATE TABLE a(x);", "DROP TABLE a;"],
+  ["CREATE TABLE e AS SELECT m FROM t;\nALTER TABLE t DROP m;", "ALTER TABLE t ADD COLUMN m;\nDROP TABLE e;"],
+  ["ALTER TABLE t ADD c;", "UPDATE t SET a = 0;\nALTER TABLE t DROP c;"],
+  ["ALTER TABLE t RENAME TO u;", "ALTER TABLE u RENAME TO t;"],
+  ["CREATE INDEX i ON t(a);", "DROP INDEX i;"],
 ];
 
 function expectWhole(file: string): void {
@@ -128,7 +160,11 @@ describe("a file is refused with its line", () => {
     for (const comment of [...headings, ...sentences]) expectRefused(halves, comment);
   });
 
-  test.each(ambiguous)("if %j is followed by %j below a heading", (...halves) => {
+  test.each(discarding)("if %j is discarded by %j, even below an everyday phrase", (...halves) => {
+    for (const comment of everyday) expectRefused(halves, comment);
+  });
+
+  test.each([...ambiguous, ...reworking])("if %j is followed by %j below a heading", (...halves) => {
     for (const comment of headings) expectRefused(halves, comment);
   });
 
@@ -144,6 +180,9 @@ describe("a file is refused with its line", () => {
     [1, "CREATE TABLE t(a); -- Rollback below\nDROP TABLE t;"],
     [1, "CREATE TABLE t(a);-- Down\nDROP TABLE t;"],
     [1, "-- Down: by hand only\nDELETE FROM t;"],
+    [1, "-- Down: not for production\nDROP TABLE a;"],
+    [1, "-- Down: restore the old schema\nDROP TABLE a;"],
+    [1, "-- Down: irreversible loss of data\nDROP TABLE a;"],
     [1, "-- Down: DROP TABLE a\nDROP TABLE a;"],
     [1, "/* Down SQL */\nBEGIN;\nALTER TABLE t DROP c;\nCOMMIT;"],
     [1, `-- ===== DOWN =====\n${rebuild("a")}`],
@@ -158,11 +197,15 @@ describe("a file is refused with its line", () => {
 
 describe("a file runs whole", () => {
   test.each(forward)("if %j is followed by the forward SQL %j", (above, below) => {
-    for (const comment of [...headings, ...sentences]) expectWhole(`${above}\n${comment}\n${below}`);
+    for (const comment of [...headings, ...sentences, ...everyday]) expectWhole(`${above}\n${comment}\n${below}`);
   });
 
   test.each(ambiguous)("if %j is followed by %j below a sentence", (above, below) => {
-    for (const comment of sentences) expectWhole(`${above}\n${comment}\n${below}`);
+    for (const comment of [...sentences, ...everyday]) expectWhole(`${above}\n${comment}\n${below}`);
+  });
+
+  test.each(reworking)("if %j is followed by %j below an everyday phrase", (above, below) => {
+    for (const comment of everyday) expectWhole(`${above}\n${comment}\n${below}`);
   });
 
   test.each([
@@ -172,7 +215,7 @@ describe("a file runs whole", () => {
     `DROP VIEW v;\nUPDATE t SET a = 0;\n${rebuild("a")} CREATE VIEW v AS SELECT a FROM t;`,
   ])("with a sentence anywhere in %j", (sql) => {
     const lines = sql.split("\n");
-    for (const comment of sentences)
+    for (const comment of [...sentences, ...everyday])
       for (const at of lines.keys()) expectWhole(lines.toSpliced(at, 0, comment).join("\n"));
   });
 
@@ -190,6 +233,13 @@ describe("a file runs whole", () => {
     "DROP TABLE a;\nCREATE TABLE a(x, -- down payment\ny);",
     "-- down payments are gone\nDROP TABLE a;",
     "-- Down: irreversible\nDROP TABLE a;",
+    "-- Down: not needed\nDROP TABLE a;",
+    "-- Down: N/A\nDROP TABLE a;",
+    "-- Down: none, because the rows are lost\nDROP TABLE a;",
+    "-- Down: restore it from a backup\nDROP TABLE a;",
+    "-- Down: recreate the table as in step 3\nDROP TABLE a;",
+    "-- Downgrade: not supported\nDELETE FROM a;",
+    "-- Down migration is not provided\nDROP TABLE a;",
     "-- Down:\n-- CREATE TABLE a(x);\nDROP TABLE a;",
     "-- Down: recreate the index\nDROP INDEX i;",
     "-- Up: drop the index\n-- Down:\n-- recreate it\nDROP INDEX i;",
