@@ -18,13 +18,9 @@ const encoder = new TextEncoder();
 
 type Send = NodeTransport["outbox"];
 
-const refusing =
-  (reason: string): Send =>
-  () =>
-    Promise.reject(failure("UNSUPPORTED", `only a guest that is opened with dir and hub has an outbox, ${reason}`));
-
-export const remoteOutbox: Send = refusing("not a database that is opened with url");
-export const volatileOutbox: Send = refusing("because memory: true would lose its writes");
+const volatileText =
+  "only a guest that is opened with dir and hub has an outbox, because memory: true would lose its writes";
+export const volatileOutbox: Send = () => Promise.reject(failure("UNSUPPORTED", volatileText));
 
 /** Gives a database its outbox, and so each named database that it returns. */
 export function withOutbox(database: Database, send: Send, name?: string): Database {

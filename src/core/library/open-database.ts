@@ -15,7 +15,7 @@ import {
 import { hostEnvironmentOf, parseCommandLine } from "../config/mod.ts";
 import { type RuntimePorts, unlessAborted, withTimeLimit } from "../ports/mod.ts";
 import { RestartingNode } from "../server/mod.ts";
-import { remoteOutbox, volatileOutbox, withOutbox } from "./library-outbox.ts";
+import { volatileOutbox, withOutbox } from "./library-outbox.ts";
 import { NodeTransport } from "./node-transport.ts";
 import type { OpenOptions } from "./open-options.ts";
 import { flagsOf, optionError, unknownOption } from "./option-flags.ts";
@@ -49,7 +49,7 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, dirs: 
       const ports = await runtime;
       if (!isRemote(options)) return await asOpened(await openDatabase(ports, dirs, options), options);
       const { clock, timers, entropy } = ports;
-      return withOutbox(await connect({ clock, timers, entropy, fetch, warn: warnOn(ports) }, options), remoteOutbox);
+      return await connect({ clock, timers, entropy, fetch, warn: warnOn(ports) }, options);
     } catch (error) {
       throw fromCall(open, error);
     }

@@ -537,7 +537,7 @@ export interface Database extends Statements {
    * const { ageMs, hasLeader } = await db.copyStatus();
    */
   copyStatus(): Promise<CopyStatus>;
-  /** Writes that wait on this device until its hub runs them. It needs `open({ dir, hub })`, and is missing in `quolite/client`. */
+  /** Writes that wait on this device until its hub runs them. Without `open({ dir, hub })`, its calls fail with `UNSUPPORTED`. */
   readonly outbox: Outbox;
   /** Creates, lists and drops named databases. */
   readonly databases: Databases;

@@ -348,6 +348,21 @@ test("a live query fails if its table was dropped while it was disconnected", as
   expect(await outcome(loop)).toBe("SQLITE_UNKNOWN");
 });
 
+test("a live query leaves out leading semicolons, which EXPLAIN would refuse", async () => {
+  const { db, time, faults, streams } = await client("http://a");
+  faults.set("a EXPLAIN ; SELECT 2", "no table");
+  const loop = drain(db.live("; SELECT 2"));
+  await time.pass(1);
+  expect(streams).toHaveLength(1);
+  await Promise.all([db.close(), loop]);
+});
+
+test("the calls of the outbox, which the types declare, fail with UNSUPPORTED", async () => {
+  const { db } = await client("http://a");
+  await expect(db.outbox.add(["DELETE FROM t"])).rejects.toMatchObject({ code: "UNSUPPORTED" });
+  await expect(db.database("shop").outbox.status()).rejects.toMatchObject({ code: "UNSUPPORTED" });
+});
+
 test("a live query that is too long for a URL fails with an error that names -http-header-max", async () => {
   const { db, faults } = await client("http://a");
   faults.set("a /db/watch", 431);
