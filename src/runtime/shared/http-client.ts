@@ -15,8 +15,13 @@ import { addressText, codeOf, dialMessage, lookupMessage, plainText, tlsMessage 
 import { type SocketQuirks, withoutBrackets } from "./sockets.ts";
 import { clientOptions, sniName } from "./tls.ts";
 
-/** Keeps up to 8 idle connections to each server, for 30 seconds. */
-const defaultOptions: http.AgentOptions = { keepAlive: true, maxFreeSockets: 8, timeout: 30_000 };
+/** Keeps up to 8 idle connections to each server, for 30 seconds. `proxyEnv` has `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`. */
+const defaultOptions: http.AgentOptions = {
+  keepAlive: true,
+  maxFreeSockets: 8,
+  timeout: 30_000,
+  proxyEnv: process.env,
+};
 export const defaultTls: ClientTls = {
   cert: null,
   key: null,
@@ -86,26 +91,12 @@ export class NodeHttpClient implements HttpClient {
     const known = agents.get(tls ?? this);
     if (known !== undefined) return known;
     // Without `proxyEnv`, Deno's agents would read the environment themselves.
-    const options = { ...this.#options, proxyEnv: usesProxy ? proxyVariables(this.#options.proxyEnv) : {} };
+    const options = usesProxy ? this.#options : { ...this.#options, proxyEnv: {} };
     const secure = tls && clientOptions(this.#quirks, tls, tls.serverName);
     const agent = secure === null ? new http.Agent(options) : new https.Agent({ ...options, ...secure });
     agents.set(tls ?? this, agent);
     return agent;
   }
-}
-
-const bareProxy = /^(?:[^/]*@)?(?:[\w.-]+|\[[\da-f:.]+\])(?::\d+)?\/?$/i;
-
-/** Returns an agent's `proxyEnv`. As in Go and curl, a proxy without a scheme means `http://`, whereas agents would silently ignore it. */
-export function proxyVariables(environment: http.ProxyEnv = process.env): http.ProxyEnv {
-  const variable = (name: string): string => environment[name] || environment[name.toUpperCase()] || "";
-  const urlOf = (proxy: string): string =>
-    bareProxy.test(proxy) ? `http://${proxy}` : proxy.replace(/^https?:/i, (scheme) => scheme.toLowerCase());
-  return {
-    http_proxy: urlOf(variable("http_proxy")),
-    https_proxy: urlOf(variable("https_proxy")),
-    no_proxy: variable("no_proxy"),
-  };
 }
 
 /** Adds `Content-Length` for a body if it is missing. */

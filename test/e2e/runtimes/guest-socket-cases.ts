@@ -304,10 +304,6 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     await opened(dialVia(tunnel));
     assert.match(heads.join(), new RegExp(`^CONNECT 127.0.0.1:${server.port} .*Basic ${btoa("ada:secret")}`, "s"));
     await endsWith(dialVia(tunnel, { authorities: pem("other-authority") }), /^tls: .*-hub-ca-cert$/);
-    process.env.HTTPS_PROXY = tunnel;
-    heads.length = 0;
-    await opened(dial(ports, url));
-    assert.equal(heads.length, 1, "a proxy without a scheme is used");
     const denying = await serveTcp((socket) => socket.end("HTTP/1.1 407 Who\r\n\r\n"));
     await endsWith(dialVia(denying), /^dial tcp (?!.*secret).*407/);
     const reached = Promise.withResolvers<Socket>();
@@ -317,6 +313,9 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     assert.equal(await waiting.reason(), null);
     // Deno hides its connection to a proxy until the proxy has responded.
     if (!("Deno" in globalThis)) await until(() => silent.destroyed);
+    // Only Deno rejects a proxy without a scheme.
+    process.env.HTTPS_PROXY = denying;
+    if (!("Deno" in globalThis)) await opened(dial(ports, url));
     process.env.NO_PROXY = "127.0.0.1";
     await opened(dialVia(denying));
   },

@@ -347,7 +347,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
     },
     "the HTTP client honours HTTP_PROXY, HTTPS_PROXY and NO_PROXY, and uses no proxy for loopback": async () => {
       const proxy = `http://ada:secret@127.0.0.1:${ports.proxy}`;
-      const environment = { HTTP_PROXY: proxy, https_proxy: proxy.replace("http://", "") };
+      const environment = { HTTP_PROXY: proxy, https_proxy: proxy };
       const client = clientWith({ proxyEnv: environment });
       const through = { usesProxy: true };
       assert.equal(await textOf(await ask("http://far.test/a?b", through, never, client)), "by the proxy");
@@ -366,6 +366,9 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       assert.equal((await arrival(unspecified, {}, never, client)).method, "GET");
       const exempting = clientWith({ proxyEnv: { ...environment, NO_PROXY: "0.0.0.0" } });
       assert.equal((await arrival(unspecified, through, never, exempting)).method, "GET");
+      const schemeless = clientWith({ proxyEnv: { HTTP_PROXY: `127.0.0.1:${ports.proxy}` } });
+      if ("Deno" in globalThis) await assert.rejects(ask(unspecified, through, never, schemeless), /Invalid proxy URL/);
+      else assert.equal((await arrival(unspecified, through, never, schemeless)).method, "GET");
     },
   };
 }

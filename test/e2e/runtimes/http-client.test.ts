@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { proxyWarning } from "../../../src/runtime/node/proxy-warning.ts";
-import { proxyVariables } from "../../../src/runtime/shared/http-client.ts";
 import { Child, runtimes } from "./child.ts";
 import { HttpService, type ServicePorts } from "./http-service.ts";
 import { readVerdicts } from "./verdicts.ts";
@@ -38,21 +37,4 @@ test("a warning names the proxy variable that an old Node version ignores", () =
   );
   expect(proxyWarning(environment, process.allowedNodeEnvironmentFlags)).toBeNull();
   expect(proxyWarning({ HTTP_PROXY: "" }, new Set())).toBeNull();
-});
-
-test.each([
-  ["proxy.test:3128", "http://proxy.test:3128"],
-  ["proxy.test", "http://proxy.test"],
-  ["10.0.0.1:3128/", "http://10.0.0.1:3128/"],
-  ["[::1]:3128", "http://[::1]:3128"],
-  ["ada:secret@proxy.test:3128", "http://ada:secret@proxy.test:3128"],
-  ["HTTP://ada:Secret@proxy.test", "http://ada:Secret@proxy.test"],
-  ["https://proxy.test", "https://proxy.test"],
-  ["socks5://ada:secret@proxy.test", "socks5://ada:secret@proxy.test"],
-  ["", ""],
-  [" ", " "],
-])("the proxy '%s' means '%s', in a variable of either case", (given, url) => {
-  const expected = { http_proxy: url, https_proxy: url, no_proxy: "near.test" };
-  expect(proxyVariables({ HTTP_PROXY: given, HTTPS_PROXY: given, NO_PROXY: "near.test" })).toEqual(expected);
-  expect(proxyVariables({ http_proxy: given, https_proxy: given, no_proxy: "near.test" })).toEqual(expected);
 });

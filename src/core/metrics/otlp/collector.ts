@@ -8,23 +8,7 @@ import { isLoopbackUrl, messageOf } from "../../base/mod.ts";
 // The exporter passes no options on to its channel, so loopback is exempted where our bundled copy of gRPC chooses a proxy.
 const { mapProxyName } = proxying;
 proxying.mapProxyName = (target, options) =>
-  withProxyScheme(() =>
-    mapProxyName(target, isLoopbackUrl(`http://${target.path}`) ? { "grpc.enable_http_proxy": 0 } : options),
-  );
-
-/** gRPC reads the environment itself, and rejects a proxy without a scheme. This lends the variable one while `choose` runs. */
-function withProxyScheme<T>(choose: () => T): T {
-  const env: Record<string, string | undefined> = Reflect.get(globalThis, "process").env;
-  const name = ["grpc_proxy", "https_proxy", "http_proxy"].find((candidate) => env[candidate]);
-  if (name === undefined || env[name]?.includes("://")) return choose();
-  const proxy = env[name];
-  env[name] = `http://${proxy}`;
-  try {
-    return choose();
-  } finally {
-    env[name] = proxy;
-  }
-}
+  mapProxyName(target, isLoopbackUrl(`http://${target.path}`) ? { "grpc.enable_http_proxy": 0 } : options);
 
 /** TLS settings for the connection. Certificates and keys are PEM in a `Buffer`, or null if absent. */
 export interface CollectorTls {
