@@ -99,7 +99,7 @@ export class GuestRun {
       partitions: () => this.#whileSelling(() => this.#partition()),
       absence: () => this.#whileSelling(() => this.#stayAway()),
       "new tokens": () => this.#whileSelling(() => this.#renewTokens()),
-      withdrawal: () => this.#withdraw(),
+      withdrawal: () => this.#withdraw(this.#rng.pick(this.#fleet.guests)),
       load: () => this.#loadBackup(),
       "older disks": () => this.#restoreDisks(),
       "thin link": () => playThinLink(this.#fleet, this.#rng),
@@ -110,6 +110,7 @@ export class GuestRun {
     const finale = Object.entries({
       "failing cards": () => this.#failCards(),
       "clean restarts": () => this.#restartCleanly(),
+      "withdrawal after a write": () => this.#withdrawAfterWrite(),
     });
     for (const [name, play] of [...rng.shuffled(episodes), ...finale]) {
       this.#sim.line("sim", `episode: ${name}`);
@@ -227,9 +228,15 @@ export class GuestRun {
     await this.#sim.sleep(15_000);
   }
 
-  async #withdraw(): Promise<void> {
+  /** A write makes the guest's hub check its tokens, so the withdrawal finds a cache that is still fresh. */
+  async #withdrawAfterWrite(): Promise<void> {
+    const [near] = this.#fleet.guests;
+    await this.#sell(near);
+    await this.#withdraw(near);
+  }
+
+  async #withdraw(guest: SimulatedNode): Promise<void> {
     const fleet = this.#fleet;
-    const guest = this.#rng.pick(fleet.guests);
     const count = () => fleet.value(guest, "SELECT count(*) FROM sales");
     const before = await count();
     await fleet.fetch(fleet.leader, `/tokens/${this.#tokens.get(guest)}`, null, { method: "DELETE" });
