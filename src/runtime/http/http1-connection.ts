@@ -8,7 +8,8 @@ import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "../../cor
 import { type SocketQuirks, setPaused, type TcpSocket, timers } from "../shared/mod.ts";
 import { SocketInfo } from "./fetch-listener.ts";
 import { ParserFeed } from "./parser-feed.ts";
-import { type BodyReader, encodeResponse, type PlainHead, readPlainHead, sendChunks } from "./plain-messages.ts";
+import { hasAt, type PlainHead, type PlainHeads } from "./plain-heads.ts";
+import { type BodyReader, encodeResponse, sendChunks } from "./plain-responses.ts";
 import type { TimeSlices } from "./time-slices.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -20,6 +21,7 @@ export interface Http1Parts {
   readonly guard: ConnectionGuard;
   readonly server: Server;
   readonly slices: TimeSlices;
+  readonly heads: PlainHeads;
   /** Maps each stream that `server` knows to its connection. */
   readonly connections: WeakMap<object, Http1Connection>;
   /** Takes over a connection that starts with the HTTP/2 preface. If null, such a connection is rejected. */
@@ -39,7 +41,7 @@ const collectingMax = 64;
 /** How long the fast path waits for the rest of a request. After that, `node:http` takes over with its own limits. */
 const restMsMax = 50;
 
-const http2Preface = "PRI * HTTP/2.0\r\n";
+const http2Preface = Buffer.from("PRI * HTTP/2.0\r\n");
 
 const arrived: GuardedRequest = { complete: true, httpVersion: "1.1", headers: {} };
 const failure: HttpResponse = { status: 500, headers: {}, body: null };
@@ -129,14 +131,14 @@ export class Http1Connection implements GuardedResponse {
   #begin(bytes: Bytes): void {
     this.#bodyBytesLeft = 0;
     const lengthMax = Math.min(headBytesMax, this.#parts.headerBytesMax);
-    const last = this.#head;
-    const head = last !== null && beginsWith(bytes, last.text) ? last : this.#readHead(bytes, lengthMax);
+    const repeated = this.#head?.repeatedIn(bytes) ?? null;
+    const head = repeated !== null && repeated.headBytes <= lengthMax ? repeated : this.#readHead(bytes, lengthMax);
     if (head === "incomplete" && bytes.length < lengthMax) this.#awaitRest();
     // A client that doesn't read its responses gets the backpressure of `node:http`.
     else if (typeof head === "string" || this.socket.writableLength > 0) this.#handOver();
     else {
       this.#head = head;
-      this.#bodyBytesLeft = head.text.length + head.bodyBytes - bytes.length;
+      this.#bodyBytesLeft = head.headBytes + head.bodyBytes - bytes.length;
       if (this.#bodyBytesLeft < 0) this.#handOver();
       else if (head.bodyBytes > bodyBytesMax || !this.#mayCollect(bytes)) this.#pass(this.#takeHeld(), "node-http");
       else if (this.#bodyBytesLeft > 0) this.#awaitRest();
@@ -152,8 +154,8 @@ export class Http1Connection implements GuardedResponse {
     return collecting.has(this);
   }
 
-  #readHead({ buffer, byteOffset, length }: Bytes, lengthMax: number): ReturnType<typeof readPlainHead> {
-    return readPlainHead(Buffer.from(buffer, byteOffset, Math.min(length, lengthMax)).toString("latin1"));
+  #readHead({ buffer, byteOffset, length }: Bytes, lengthMax: number): ReturnType<PlainHeads["read"]> {
+    return this.#parts.heads.read(Buffer.from(buffer, byteOffset, Math.min(length, lengthMax)).toString("latin1"));
   }
 
   #tryFastPath(head: PlainHead, bytes: Bytes): void {
@@ -163,7 +165,7 @@ export class Http1Connection implements GuardedResponse {
     if (!guard.begins(this.socket, arrived, this)) return;
     let response: ReturnType<HttpApp["fastPath"]> = failure;
     try {
-      response = app.fastPath(new WholeRequest(head, copyFrom(bytes, head.text.length)), this.#info);
+      response = app.fastPath(new WholeRequest(head, copyFrom(bytes, head.headBytes)), this.#info);
     } catch {
       // The response remains a 500.
     }
@@ -177,7 +179,7 @@ export class Http1Connection implements GuardedResponse {
 
   readonly #send = (response: HttpResponse): void => {
     const { socket } = this;
-    const isLast = this.#head?.isLast === true || response.headers.Connection === "close" || this.#isSilent();
+    const isLast = this.#head?.template.isLast === true || response.headers.Connection === "close" || this.#isSilent();
     const stream = response.body instanceof ReadableStream ? response.body : null;
     const pieces = socket.destroyed ? null : encodeResponse(response, isLast);
     if (pieces === null) {
@@ -249,7 +251,7 @@ export class Http1Connection implements GuardedResponse {
   #switchToHttp2(bytes: Bytes): boolean {
     const { socket } = this;
     const { acceptHttp2, guard } = this.#parts;
-    if (acceptHttp2 === null || this.#feed !== null || !beginsWith(bytes, http2Preface)) return false;
+    if (acceptHttp2 === null || this.#feed !== null || !hasAt(bytes, 0, http2Preface)) return false;
     // Staying in this state for good keeps the HTTP/1.1 parser away from the connection.
     this.#path = "fast-path";
     const stream = socket as Socket;
@@ -289,12 +291,6 @@ export class Http1Connection implements GuardedResponse {
   }
 }
 
-/** Avoids a view of the bytes, since on Bun an array's first view costs 0.6 µs and more work for the garbage collector. */
-function beginsWith(bytes: Bytes, text: string): boolean {
-  for (let at = 0; at < text.length; at++) if (bytes[at] !== text.charCodeAt(at)) return false;
-  return true;
-}
-
 /** Returns a copy, without a view if possible. `Buffer.slice` would not copy. */
 const copyFrom = (bytes: Bytes, from: number): Bytes =>
   bytes.constructor === Uint8Array ? bytes.slice(from) : new Uint8Array(bytes.subarray(from));
@@ -305,10 +301,10 @@ class WholeRequest implements HttpRequest {
   readonly headers: HttpRequest["headers"];
   readonly wholeBody: Bytes;
 
-  constructor({ method, url, headers }: PlainHead, body: Bytes) {
-    this.method = method;
-    this.url = url;
-    this.headers = headers;
+  constructor(head: PlainHead, body: Bytes) {
+    this.method = head.template.method;
+    this.url = head.template.url;
+    this.headers = head;
     this.wholeBody = body;
   }
 

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { Duplex } from "node:stream";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { encodeResponse, readPlainHead } from "../../../src/runtime/http/plain-messages.ts";
+import { type PlainHead, PlainHeads } from "../../../src/runtime/http/plain-heads.ts";
 
 interface Reading {
   readonly method: string | undefined;
@@ -33,6 +33,7 @@ async function readByLibrary(text: string): Promise<readonly Reading[]> {
 
 const lines = [
   ...["Content-Length: 3", "content-length:12 ", "Content-Length: +3", "Content-Length: 3, 3", "Content-Length: 0x3"],
+  ...["Content-Length: 0", "Content-Length: 03", "Content-Length:", "Content-Length: 1000000000000000"],
   ...["Transfer-Encoding: chunked", "Transfer-Encoding : chunked", " Content-Length: 5", "Expect: 100-continue"],
   ...["Connection: close", "Connection: Keep-Alive", "X:", "X-Y:\ta  b\t", "Authorization: Basic YTpi", "Host: b"],
 ];
@@ -47,15 +48,16 @@ const damaged = fc
   .map(([head, place, put, cut]) => head.slice(0, place % head.length) + put + head.slice((place % head.length) + cut));
 
 test("the fast HTTP parser agrees with node:http on every request head that it accepts", async () => {
+  const parser = new PlainHeads();
   let plainHeads = 0;
   const property = fc.asyncProperty(fc.oneof(heads, damaged), async (text) => {
-    const head = readPlainHead(text);
+    const head = parser.read(text);
     if (typeof head === "string") return;
     plainHeads++;
-    const [reading, ...others] = await readByLibrary(head.text + "x".repeat(head.bodyBytes));
+    const [reading, ...others] = await readByLibrary(text.slice(0, head.headBytes) + "x".repeat(head.bodyBytes));
     expect(others).toEqual([]);
-    expect(reading).toMatchObject({ method: head.method, url: head.url, bodyBytes: head.bodyBytes });
-    for (const [name, value] of reading?.headers ?? []) expect(head.headers.get(name.toLowerCase())).toBe(value.trim());
+    expect(reading).toMatchObject({ method: head.template.method, url: head.template.url, bodyBytes: head.bodyBytes });
+    for (const [name, value] of reading?.headers ?? []) expect(head.get(name.toLowerCase())).toBe(value.trim());
   });
   await fc.assert(property, { numRuns: 2_000 });
   expect(plainHeads).toBeGreaterThan(200);
@@ -63,28 +65,41 @@ test("the fast HTTP parser agrees with node:http on every request head that it a
 
 test("the fast HTTP parser treats a request head as incomplete until the empty line arrives", () => {
   const head = "GET / HTTP/1.1\r\nHost: a\r\nConnection: TE, Close\r\n\r\n";
-  for (let length = 0; length < head.length; length++) expect(readPlainHead(head.slice(0, length))).toBe("incomplete");
-  expect(readPlainHead(`${head}GET`)).toMatchObject({ text: head, isLast: true });
+  const parser = new PlainHeads();
+  for (let length = 0; length < head.length; length++) expect(parser.read(head.slice(0, length))).toBe("incomplete");
+  expect(parser.read(`${head}GET`)).toMatchObject({ headBytes: head.length, template: { isLast: true } });
 });
 
-test("HTTP responses that share a headers object each get their own status, length and Connection header", () => {
-  const headers = { "X-A": "b" };
-  const write = (status: number, body: string, isLast: boolean): string =>
-    new TextDecoder().decode(encodeResponse({ status, headers, body }, isLast)?.[0]).replace(/Date: .*/, "Date");
-  const head = "\r\nX-A: b\r\nDate\r\nConnection:";
-  expect(write(200, "ä", false)).toBe(`HTTP/1.1 200 OK${head} keep-alive\r\nContent-Length: 2\r\n\r\nä`);
-  expect(write(404, "", false)).toBe(`HTTP/1.1 404 Not Found${head} keep-alive\r\nContent-Length: 0\r\n\r\n`);
-  expect(write(404, "a", true)).toBe(`HTTP/1.1 404 Not Found${head} close\r\nContent-Length: 1\r\n\r\na`);
-});
+const withLength = (length: string, path = "/") =>
+  `POST ${path} HTTP/1.1\r\nContent-Length: ${length}\r\nAuthorization: Basic YTpi\r\nHost: a\r\n\r\n`;
 
-test.each([{ Location: "/a\r\nX: b" }, { "A B": "c" }, { X: "€" }])(
-  "the fast HTTP response encoder declines the invalid headers %j",
-  (headers) => expect(encodeResponse({ status: 200, headers, body: "" }, false)).toBeNull(),
-);
-
-test("the fast HTTP response encoder ignores a supplied Content-Length, and writes headers in Latin-1", () => {
-  const [head] = encodeResponse({ status: 301, headers: { X: "é", "content-length": "9" }, body: null }, true) ?? [];
-  expect(Buffer.from(head ?? []).toString("latin1")).toMatch(
-    /^HTTP\/1.1 301 Moved Permanently\r\nX: é\r\nDate: .*\r\nConnection: close\r\nContent-Length: 0\r\n\r\n$/,
+test("a head that repeats the previous one is read exactly as if it were parsed", () => {
+  const lengths = fc.oneof(fc.nat().map(String), fc.stringMatching(/^[0-9 a]{0,17}$/));
+  const texts = fc.tuple(
+    lengths.map((length) => withLength(length)),
+    fc.nat(),
+    fc.constantFrom("", "", "1", "\r"),
+    fc.nat(150),
   );
+  const first = new PlainHeads().read(withLength("12")) as PlainHead;
+  let repeatedHeads = 0;
+  const property = fc.property(texts, ([head, place, put, keptBytes]) => {
+    const text = `${head.slice(0, place % head.length)}${put}${head.slice(place % head.length)}12`.slice(0, keptBytes);
+    const repeated = first.repeatedIn(Buffer.from(text, "latin1"));
+    if (repeated === null) return;
+    repeatedHeads++;
+    expect(repeated).toEqual(new PlainHeads().read(text));
+  });
+  fc.assert(property, { numRuns: 5_000 });
+  expect(repeatedHeads).toBeGreaterThan(200);
+});
+
+test("heads that differ only in their length share a template, also after more others than the cache holds", () => {
+  const parser = new PlainHeads();
+  const read = (length: string, path: string) => parser.read(withLength(length, path)) as PlainHead;
+  for (let path = 0; path < 4_200; path++) expect(read("1", `/${path}`).template.url).toBe(`http://localhost/${path}`);
+  const short = read("7", "/late");
+  const long = read("1234", "/late");
+  expect(long.template).toBe(short.template);
+  expect([short.get("content-length"), long.get("content-length")]).toEqual(["7", "1234"]);
 });

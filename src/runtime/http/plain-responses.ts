@@ -1,53 +1,10 @@
+/** The fast path's writer of HTTP/1.1 responses. */
 import { Buffer } from "node:buffer";
 import { STATUS_CODES } from "node:http";
-import { asksForWebSocket, type HttpResponse } from "../../core/ports/mod.ts";
+import type { HttpResponse } from "../../core/ports/mod.ts";
 import { clock, type TcpSocket } from "../shared/mod.ts";
 
-// The fast path's parser and writer, for HTTP/1.1 messages in their plainest form. `node:http` parses all other forms, and rejects
-// invalid ones.
-
-/** A request line and headers that are unambiguous, and that give the length of the body. */
-export interface PlainHead {
-  /** The raw bytes as Latin-1, including the empty line at the end. */
-  readonly text: string;
-  readonly method: string;
-  /** An absolute URL with the target exactly as it was sent. */
-  readonly url: string;
-  readonly headers: { get(name: string): string | null };
-  readonly bodyBytes: number;
-  /** Whether the client wants the connection closed after the response. */
-  readonly isLast: boolean;
-}
-
 const headEnd = "\r\n\r\n";
-const plainHead = /^(GET|POST|PUT|DELETE|PATCH|OPTIONS) (\/[!-[\]-~]*) HTTP\/1\.1((?:\r\n[\w-]+:[\t -~]*)+)\r\n\r\n$/;
-const plainHost = /^(?:[\w.-]+|\[::1\])(?::(?:\d{1,4}|[1-5]\d{4}))?$/;
-const plainLength = /^\d{1,15}$/;
-const closing = /(?:^|,)\s*close\s*(?:,|$)/i;
-/** Headers that change where a message ends, or what must precede its response. */
-const framing = ["transfer-encoding", "expect", "proxy-connection"];
-
-/** Parses the request line and headers at the start of `received`. Returns "other" unless they are plain and valid. */
-export function readPlainHead(received: string): PlainHead | "incomplete" | "other" {
-  const end = received.indexOf(headEnd);
-  if (end < 0) return "incomplete";
-  const [text, method, target, lines] = plainHead.exec(received.slice(0, end + headEnd.length)) ?? [];
-  if (text === undefined || method === undefined || lines === undefined) return "other";
-  const values = new Map<string, string>();
-  for (const line of lines.slice(2).split("\r\n")) {
-    const colon = line.indexOf(":");
-    const name = line.slice(0, colon).toLowerCase();
-    if (values.has(name) || framing.includes(name)) return "other";
-    values.set(name, line.slice(colon + 1).trim());
-  }
-  const headers = { get: (name: string): string | null => values.get(name) ?? null };
-  const length = values.get("content-length") ?? "0";
-  if (!plainLength.test(length) || !plainHost.test(values.get("host") ?? "")) return "other";
-  if (asksForWebSocket({ method, headers })) return "other";
-  const isLast = closing.test(values.get("connection") ?? "");
-  return { text, method, url: `http://localhost${target}`, headers, bodyBytes: Number(length), isLast };
-}
-
 /** Longer bodies are sent separately instead of being copied behind the headers. */
 const joinedBytesMax = 64 * 1024;
 const validLine = /^[\w-]+: [\t -~\x80-\xff]*$/;
