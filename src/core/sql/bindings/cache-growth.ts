@@ -16,8 +16,13 @@ const stepsBytes = [16 * mebibyte, 64 * mebibyte];
 const savedShareMin = 1 / 8;
 /** A step is taken once it is this many misses ahead of that share. They take about a millisecond, and are too many for mere chance. */
 const leadMissesMin = 256;
-/** Twice the ordinary pages of the last step, so that few of them collide. A collision hides a reuse. */
-const slotCount = 32_768;
+/**
+ * Only one page in this many is followed, so that the table of misses stays in the processor's cache. It is a prime, because tables that
+ * grow together take turns in the file.
+ */
+const pagesPerSample = 7;
+/** About twice the followed pages of the last step, so that few of them collide. A collision hides a reuse. */
+const slotCount = 4096;
 
 interface LimitedCache {
   readonly pageBytes: number;
@@ -73,19 +78,23 @@ export class CacheGrowth {
 
   /** Records that a limited cache has missed a page. Growing frees nothing, so it is safe in the middle of a statement. */
   missed(pgno: number, pageSize: number): void {
-    const slot = pgno % slotCount;
-    const misses = (this.#misses + 1) >>> 0;
+    this.#misses = (this.#misses + 1) >>> 0;
+    if (pgno % pagesPerSample === 0) this.#follow(pgno, pageSize);
+  }
+
+  #follow(pgno: number, pageSize: number): void {
+    const slot = (pgno / pagesPerSample) % slotCount;
+    const misses = this.#misses;
     const missesAgo = (misses - (this.#missedAt[slot] ?? 0)) >>> 0;
     const neededBytes = missesAgo * (pageSize + pageHeaderBytes);
     // A page that returns very soon was not evicted for lack of room. It has changed, or its cache was cleared.
     const wasEvicted = this.#missedPgnos[slot] === pgno && neededBytes >= this.#limitBytes / 2;
-    this.#misses = misses;
     this.#missedPgnos[slot] = pgno;
     this.#missedAt[slot] = misses;
     let limitBytes = this.#limitBytes;
     for (const step of this.#steps) {
       const savedMisses = wasEvicted && neededBytes <= Math.min(step.bytes, this.#wantedBytesMax) ? 1 : 0;
-      step.leadMisses = Math.max(0, step.leadMisses + savedMisses - savedShareMin);
+      step.leadMisses = Math.max(0, step.leadMisses + (savedMisses - savedShareMin) * pagesPerSample);
       if (step.leadMisses >= leadMissesMin) limitBytes = step.bytes;
     }
     if (limitBytes > this.#limitBytes) this.#growTo(limitBytes);
