@@ -6,6 +6,8 @@ import { ServerProcess } from "../../test/support/server-process.ts";
 
 /** Enough for the main thread to take over short reads and writes from the worker threads. */
 const rounds = 50;
+/** Concurrent requests take other paths than those of a lone client: deferred reads and group commits. */
+const clients = 8;
 
 /**
  * Runs an executable through a first start and a restart, each with some reads and writes, and returns the files in which Bun recorded the
@@ -37,6 +39,24 @@ async function readAndWrite(url: string): Promise<void> {
     await execute(url, [`INSERT INTO notes(text, score) VALUES('note', ${round}.5)`]);
     await query(url, "SELECT * FROM notes");
   }
+  await Promise.all(Array.from({ length: clients }, () => sendWithParameters(url)));
   await execute(url, ["UPDATE notes SET score = 0", "DELETE FROM notes WHERE id = 1"], "?transaction");
   await query(url, "SELECT count(*) FROM notes", "?level=linearizable");
+}
+
+async function sendWithParameters(url: string): Promise<void> {
+  const send = async (path: string, ...statement: readonly unknown[]): Promise<void> => {
+    const request = {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify([statement]),
+    };
+    const answer = await (await fetch(`${url}${path}`, request)).text();
+    if (!answer.startsWith(`{"results"`) || answer.includes(`"error"`)) throw new Error(`${statement[0]}: ${answer}`);
+  };
+  for (let id = 1; id <= rounds; id++) {
+    await send("/db/execute", "UPDATE notes SET text = ? WHERE id = ?", "note ".repeat(id), id);
+    await send("/db/query", "SELECT * FROM notes WHERE id = ?", id);
+    await send("/db/query", `SELECT * FROM notes WHERE id = ${id}`);
+  }
 }
