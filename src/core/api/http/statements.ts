@@ -92,6 +92,12 @@ function beginsAsJson(body: Bytes): boolean {
   return first === 0x5b || first === 0x7b;
 }
 
+const statementCounters = {
+  execute: "execute_stmts_rx",
+  query: "query_stmts_rx",
+  request: "request_stmts_rx",
+} as const;
+
 /** Runs the statements of a body. */
 export function submit(
   endpoint: StatementEndpoint,
@@ -110,7 +116,7 @@ export function submit(
       : { endpoint, format: "transaction", body: encodeContinuation({ baton, format, body }), requestOptions };
   return andThen(service.submit(call, caller), (reply) => {
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
-      config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
+      config.metrics.http[statementCounters[endpoint]] += reply.statements ?? 0;
     if (baton !== null && reply.type === "json" && reply.failure !== null) return transactionError(reply.failure);
     if (idempotencyKey === undefined) return statementResponse(reply, startedMs, context);
     // rqlite's status for these errors is 200, which no proxy or HTTP client retries.

@@ -96,6 +96,11 @@ export class Heap {
     this.#words[pointer >> 2] = value;
   }
 
+  /** Reads a non-negative integer of 64 bits, which is exact up to 2^53. */
+  int64(pointer: number): number {
+    return (this.word(pointer) >>> 0) + this.word(pointer + 4) * 2 ** 32;
+  }
+
   /** Writes a non-negative integer as 64 bits. */
   setInt64(pointer: number, value: number): void {
     this.setWord(pointer, value);

@@ -124,7 +124,6 @@ export interface WasmExports {
     column: number,
     ...results: [number, number, number, number, number]
   ): number;
-  sqlite3_total_changes64(database: number): bigint;
   /** Returns 0 if no statement or transaction uses the database. */
   sqlite3_txn_state(database: number, name: number): number;
   sqlite3_update_hook(database: number, callback: number, argument: number): number;

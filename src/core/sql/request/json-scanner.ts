@@ -16,6 +16,8 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
 const shortRunBytes = 64;
 /** In a shorter text, creating a `DataView` takes longer than reading words saves. */
 const wordsTextBytesMin = 256;
+/** The strings of a text up to this size are copied, because on Bun the first view of a short array costs more than that. */
+const copiedTextBytesMax = 1000;
 /** Enough for a word of 64 letters that are all escaped. */
 const escapedWordBytesMax = 64 * 6;
 
@@ -80,7 +82,12 @@ export class JsonScanner {
     this.peek();
     const start = this.at + 1;
     const isEscaped = this.#skipString();
-    return { bytes: this.bytes.subarray(start, this.at - 1), isEscaped };
+    const { bytes } = this;
+    const end = this.at - 1;
+    return {
+      bytes: bytes.length <= copiedTextBytesMax ? bytes.slice(start, end) : bytes.subarray(start, end),
+      isEscaped,
+    };
   }
 
   /** Reads a string, and returns its index in `words`, which must be ASCII, or -1. */

@@ -1,7 +1,7 @@
 /** Decodes JSON strings, and the numbers and BLOBs that clients put in them. */
 import { putCodePoint } from "../results/mod.ts";
 
-/** The raw bytes between a string's quotes, as a view of the body. */
+/** The raw bytes between a string's quotes. They may be a view of the body. */
 export interface JsonString {
   readonly bytes: Uint8Array;
   readonly isEscaped: boolean;

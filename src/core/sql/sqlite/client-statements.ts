@@ -142,7 +142,7 @@ export class ClientStatements {
     if (!plain.ok || plain.value.statement === null) return plain;
     const { rowIds } = this.#owner;
     const { statement, tail } = plain.value;
-    const text = sql.subarray(from, tail);
+    const text = from === 0 && tail === sql.length ? sql : sql.subarray(from, tail);
     rowIds.note(statement, text, tape);
     if (!statement.countsChanges) return plain;
     const replacement = rowIds.watch(tape) ? this.#withReservedIds(statement, text, tape) : null;

@@ -262,7 +262,8 @@ export class Connection implements NativeConnection {
   }
 
   get totalChanges(): number {
-    return Number(this.heap.exports.sqlite3_total_changes64(this.database));
+    // `sqlite3_total_changes64` would allocate a bigint for each write.
+    return this.heap.int64(this.database + totalChangesOffset);
   }
 
   isShadowName(module: string | null, ending: string): boolean {

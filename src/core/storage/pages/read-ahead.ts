@@ -74,7 +74,7 @@ export class ReadAhead {
     if (this.#singlePage.length !== pageSize) this.#singlePage = new Uint8Array(pageSize);
     const readBytes = file.readAt(this.#singlePage, (pgno - 1) * pageSize);
     // What a shortened file lacks then fails its checksum, like any other damage.
-    return this.#singlePage.fill(0, readBytes);
+    return readBytes < pageSize ? this.#singlePage.fill(0, readBytes) : this.#singlePage;
   }
 
   #fill(file: VerifiedFile, pageSize: number, pgno: number): void {

@@ -189,8 +189,9 @@ test("the Hrana parser ignores invalid members that don't belong to the request'
   expect(parse('{"stmt":1,"requests":[{"stmt":{},"batch":{"steps":[1]},"sql":[],"type":"close"}]}')).toEqual([]);
 });
 
-test("the Hrana parser returns SQL and values as views into the body, even if they contain escapes", () => {
-  const body = encoder.encode(withValue(String.raw`{"type":"text","value":"a\nb"},{"type":"blob","base64":"\/w"}`));
+test("the Hrana parser returns SQL and values as views into a long body, even if they contain escapes", () => {
+  const text = withValue(String.raw`{"type":"text","value":"a\nb"},{"type":"blob","base64":"\/w"}`);
+  const body = encoder.encode(text.padStart(1001));
   const parsed = parseHrana("pipeline", body, null);
   const [statement] = parsed.ok ? parsed.value.statements : [];
   const views = [statement?.sql, ...(statement?.parameters ?? []).map(({ value }) => value)];
