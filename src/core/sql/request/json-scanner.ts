@@ -1,5 +1,5 @@
 import { markLength, sequenceLength } from "../results/mod.ts";
-import { escapeLength, type JsonString, shortNumber, textOf, utf8Of } from "./json-text.ts";
+import { escapeLength, type JsonString, partOf, shortNumber, textOf, utf8Of } from "./json-text.ts";
 
 /** Kind of a JSON value, by its first byte. */
 export type JsonKind = "string" | "number" | "true" | "false" | "null" | "array" | "object";
@@ -16,8 +16,6 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
 const shortRunBytes = 64;
 /** In a shorter text, creating a `DataView` takes longer than reading words saves. */
 const wordsTextBytesMin = 256;
-/** The strings of a text up to this size are copied, because on Bun the first view of a short array costs more than that. */
-const copiedTextBytesMax = 1000;
 /** Enough for a word of 64 letters that are all escaped. */
 const escapedWordBytesMax = 64 * 6;
 
@@ -82,12 +80,7 @@ export class JsonScanner {
     this.peek();
     const start = this.at + 1;
     const isEscaped = this.#skipString();
-    const { bytes } = this;
-    const end = this.at - 1;
-    return {
-      bytes: bytes.length <= copiedTextBytesMax ? bytes.slice(start, end) : bytes.subarray(start, end),
-      isEscaped,
-    };
+    return { bytes: partOf(this.bytes, start, this.at - 1), isEscaped };
   }
 
   /** Reads a string, and returns its index in `words`, which must be ASCII, or -1. */

@@ -11,6 +11,9 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Integers of up to this length are exact as doubles. */
 const safeDigitsMax = 15;
 
+/** Bun keeps arrays up to this size without an `ArrayBuffer`, until a view needs one. */
+const copiedBytesMax = 1000;
+
 /** For a longer run of bytes without an escape, `indexOf` and `copyWithin` are faster than a loop. */
 const shortRunBytes = 128;
 
@@ -26,11 +29,15 @@ const padding = 0x3d;
 
 export const textOf = (utf8: Uint8Array): string => decoder.decode(utf8);
 
+/** Returns a view, or a copy if `bytes` is short, because on Bun the first view of a short array costs more than that. */
+export const partOf = (bytes: Uint8Array, start: number, end: number): Uint8Array =>
+  bytes.length <= copiedBytesMax ? bytes.slice(start, end) : bytes.subarray(start, end);
+
 /** Returns a string's content in UTF-8. Only copies it if it has escapes. */
 export function utf8Of({ bytes, isEscaped }: JsonString): Uint8Array {
   if (!isEscaped) return bytes;
   const copy = new Uint8Array(bytes);
-  return copy.subarray(0, decodeEscapes(copy));
+  return partOf(copy, 0, decodeEscapes(copy));
 }
 
 /** Returns the length of the escape at `at`, or 0 if it is invalid. */
