@@ -46,7 +46,9 @@ export const parameters = {
   linearizable_timeout: duration("Limit for a linearizable read; 10 s by default."),
   lift_timeout: flag("Exempts the request from its database's `timeout_ms`. Needs the permission `all`."),
   db_timeout: duration("Limit for all statements of the request together; none by default."),
-  timeout: duration("Limit for waiting on other nodes; 30 s by default, and 10 min for a load, an import or a backup."),
+  timeout: duration(
+    "Limit for waiting on other nodes; 30 s by default, and 10 min for a load, an import or a backup. If set, it also limits the wait of a large read behind slow downloads.",
+  ),
   retries: query(integer, "Further attempts to reach another node."),
   redirect: flag("Responds with 301 instead of forwarding the request to the leader."),
 

@@ -32,8 +32,9 @@ export const backup: ApiHandler = async (c) => {
   const { service, parameters, caller } = c.var;
   const { format, vacuum, tables, noleader, transferTimeoutMs: timeoutMs, redirect, compress } = parameters;
   if (vacuum && format !== "binary") return send(c, textError(400, "invalid backup format"));
-  const choice = choiceOf(parameters.requestOptions.query.options);
-  const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
+  const { options, slotTimeoutMs } = parameters.requestOptions.query;
+  const call = { ...choiceOf(options), format, vacuum, tables, noleader, timeoutMs, slotTimeoutMs, redirect };
+  const reply = await service.backup(call, caller);
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
   const sent = untilRevoked(compress ? gzip(reply.body) : reply.body, c.var);
   const { body, ended } = reported(sent, (reason) => c.var.config.notice(`a backup is incomplete: ${reason}`));

@@ -4,7 +4,7 @@ import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { bodySummary } from "../../sql/request/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
 import type { IdempotentWrites } from "../deduplication/mod.ts";
-import { type Activity, correlationIdOf, type LocalOperations, refusalMsMax } from "../local/mod.ts";
+import { type Activity, correlationIdOf, type LocalOperations, refusalMsOf } from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
 import { type ForwardingHost, type LeaderClient, localAttempt } from "./leader-client.ts";
 import {
@@ -143,7 +143,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const { client } = this.#runners;
     const { endpoint, format, requestOptions: asked, body } = this.#call;
     const requestOptions = timeoutMs < asked.timeoutMs ? { ...asked, timeoutMs } : asked;
-    const refusalMs = endpoint === "query" ? 0 : Math.min(refusalMsMax, timeoutMs / 4);
+    const refusalMs = endpoint === "query" ? 0 : refusalMsOf(timeoutMs);
     const hasBaton = this.#recognition === "baton";
     const hasKey = this.#recognition === "key";
     const write = typeof this.#recognition === "string" ? null : this.#recognition;

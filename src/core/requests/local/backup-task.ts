@@ -1,6 +1,6 @@
 import type { RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import { type BackupReply, ownCaller } from "../../service/mod.ts";
+import { type BackupCall, type BackupReply, ownCaller } from "../../service/mod.ts";
 import { refusal, textReply } from "../../sql/results/mod.ts";
 import type { BackupCommand, ThreadResult } from "../../storage/work/mod.ts";
 import { type Activity, endedReply, hasEnded } from "./activity.ts";
@@ -13,20 +13,24 @@ const stalledMsMax = 60_000;
 /** A longer gap between two checks means that the process was paused, so only this much of it counts. */
 const checkMsMax = 1_000;
 
+export type BackupWork = BackupCommand & Pick<BackupCall, "slotTimeoutMs">;
+
 /** A backup in progress: one long read. */
 export class BackupTask extends ReadTask {
   readonly work: BackupCommand;
   readonly #reply = Promise.withResolvers<BackupReply | NotLeader>();
   readonly #finished: () => void;
+  readonly #slotTimeoutMs: number | undefined;
   #stalledMs = 0;
   #checkedMs = 0;
   #isEnded = false;
 
   /** `finished` is called when the last byte has been produced. */
-  constructor(host: RequestContext, command: BackupCommand, connection: ConnectionInfo, finished: () => void) {
+  constructor(host: RequestContext, command: BackupWork, connection: ConnectionInfo, finished: () => void) {
     const { format, vacuum, tables, database } = command;
     super(host, connection, database);
     this.work = { format, vacuum, tables, database };
+    this.#slotTimeoutMs = command.slotTimeoutMs;
     this.#finished = finished;
   }
 
@@ -57,7 +61,7 @@ export class BackupTask extends ReadTask {
   }
 
   override read(): void {
-    this.startRead();
+    this.startRead(this.#slotTimeoutMs);
   }
 
   override result(result: ThreadResult): void {

@@ -42,6 +42,7 @@ export {
   mustMove,
   needsSession,
   refusalMsMax,
+  refusalMsOf,
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";

@@ -8,6 +8,7 @@ import { Task } from "./task.ts";
 /** A request that may run in the reader pool, which streams large results back in chunks. */
 export abstract class ReadTask extends Task implements ReadJob {
   lane: ReadJobState = "fresh";
+  slotLimit: ReadJob["slotLimit"];
   abstract readonly work: ReadJob["work"];
   protected readonly host: RequestContext;
   /** True while the request is in the reader pool, rather than with the node or the engine. */
@@ -22,7 +23,9 @@ export abstract class ReadTask extends Task implements ReadJob {
   /** Ends a read that has failed before its first bytes. */
   protected abstract fail(reason: string): void;
 
-  protected startRead(): void {
+  /** A timeout of zero or less only prevents forwarding, and sets no limit here. */
+  protected startRead(slotTimeoutMs = 0): void {
+    if (slotTimeoutMs > 0) this.slotLimit = { timeoutMs: slotTimeoutMs, sinceMs: this.host.nowMs() };
     this.isReading = true;
     this.host.pool.add(this);
   }

@@ -21,7 +21,7 @@ interface WorkTerms {
   /** A read that only waits for its consistency level, and so needs no reader thread. Its reply may be empty. */
   readonly isBarrier?: boolean;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
-    Partial<Pick<RequestOptions, "timeoutMs" | "isForSession" | "mayMove">>;
+    Partial<Pick<RequestOptions, "timeoutMs" | "slotTimeoutMs" | "isForSession" | "mayMove">>;
   /** Receives the results of live queries. The reply is empty then. */
   watched?(results: WatchedResults): void;
   /** True for a run of several live queries. */
@@ -84,6 +84,9 @@ export const mayArriveAgain = (work: NodeWork, { commits }: RequestSummary): boo
 
 /** The leader refuses a forwarded write that hasn't started at its timeout. The follower waits up to this much longer for that refusal. */
 export const refusalMsMax = 500;
+
+/** Returns the time that a refusal gets to reach a follower, for a request with this timeout. */
+export const refusalMsOf = (timeoutMs: number): number => Math.min(refusalMsMax, timeoutMs / 4);
 
 /** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
 export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failure?.needsSession === true;

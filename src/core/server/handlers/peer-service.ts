@@ -50,9 +50,10 @@ import {
   type NodeWork,
   type NotLeader,
   refusalMsMax,
+  refusalMsOf,
   refusalReply,
 } from "../../requests/local/mod.ts";
-import type { BackupReply, Caller, GuestRow } from "../../service/mod.ts";
+import { type BackupReply, type Caller, type GuestRow, timeoutMsDefault } from "../../service/mod.ts";
 import { joinBatch } from "../../sql/request/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
@@ -413,11 +414,14 @@ export class PeerService {
     const followerWait = { dueMs: startByMs, extend };
     // A forwarded read is for the leader, so "auto" must not become "none" here.
     const level = requestOptions.level === "auto" ? "weak" : requestOptions.level;
+    // The call doesn't say whether the client has set the timeout itself.
+    const isTimeoutSet = requestOptions.timeoutMs !== timeoutMsDefault;
+    const slotTimeoutMs = isTimeoutSet ? slotTimeoutMsOf(requestOptions.timeoutMs) : undefined;
     return {
       endpoint,
       format,
       body,
-      requestOptions: { ...requestOptions, level },
+      requestOptions: { ...requestOptions, level, slotTimeoutMs },
       isForwarded: true,
       startByMs,
       followerWait: call.args.isExtensible ? followerWait : undefined,
@@ -476,8 +480,10 @@ export class PeerService {
   }
 
   async #backup(call: IncomingCall<"backup" | "dump">): Promise<OutgoingReply<"backup">> {
-    this.#options.host.metrics.cluster.num_backup_req++;
-    const reply: BackupReply | NotLeader = await this.#options.local.backup(call.args, callerOf(call));
+    const { host, local } = this.#options;
+    host.metrics.cluster.num_backup_req++;
+    const slotTimeoutMs = slotTimeoutMsOf(call.deadlineMs - host.nowMs());
+    const reply: BackupReply | NotLeader = await local.backup({ ...call.args, slotTimeoutMs }, callerOf(call));
     if (reply.type !== "stream") return this.#refused(reply);
     const warn = (reason: string): void => this.#options.log.log("cluster", `a backup is incomplete: ${reason}`);
     return { type: "answered", value: {}, ...reported(reply.body, warn), isOwned: true };
@@ -560,6 +566,9 @@ export class PeerService {
     return failed({ type: "not-leader", leader: this.#options.host.cluster.leaderMember });
   }
 }
+
+/** A follower stops waiting after `timeoutMs`, and should learn the reason before that. */
+const slotTimeoutMsOf = (timeoutMs: number): number => timeoutMs - refusalMsOf(timeoutMs);
 
 /** Calls that are served even while the store is opening. */
 const needsNoStore: ReadonlySet<CallName> = new Set<CallName>(["node-meta", "abilities", "heartbeat"]);

@@ -138,6 +138,7 @@ export class ReadDouble implements ReadJob {
   readonly id: RequestId;
   cancelToken: CancelToken;
   lane: ReadJobState = "fresh";
+  slotLimit: ReadJob["slotLimit"];
   readonly work: StatementRequest | BackupCommand;
   readonly told: string[] = [];
 

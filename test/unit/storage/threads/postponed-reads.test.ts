@@ -133,6 +133,64 @@ describe("large results", () => {
     expect([read.told, harness.pool.waiting]).toEqual([["text"], 0]);
   });
 
+  /** A full pool in which a read with a timeout can wait while the streams make progress. */
+  function downloads() {
+    const { harness, holders, stream, postpone, chunk } = fullPool();
+    const wait = (timeoutMs: number): ReadDouble => {
+      const read = postpone(harness.add());
+      read.slotLimit = { timeoutMs, sinceMs: harness.nowMs };
+      return read;
+    };
+    /** Each round takes 100 ms, of which the streams wait `clientMs` for their clients and the rest for the thread. */
+    const advance = (rounds: number, clientMs: number): void => {
+      for (let round = 0; round < rounds; round++) {
+        const windows = holders.flatMap((id) => [id, id, id, id]);
+        harness.pass(100 - clientMs);
+        for (const id of windows) chunk(id, "more");
+        harness.pass(clientMs);
+        for (const id of windows) harness.pool.credit(id);
+      }
+    };
+    const replaceOldest = (): void => {
+      chunk(present(holders.shift(), "there is a slot"), "done");
+      holders.push(stream());
+    };
+    return { wait, advance, replaceOldest };
+  }
+
+  test.each([
+    { timeoutMs: 2_000, clientMs: 100, earlierRounds: 0, rounds: 20 },
+    { timeoutMs: 2_000, clientMs: 100, earlierRounds: 50, rounds: 20 },
+    { timeoutMs: 2_000, clientMs: 50, earlierRounds: 0, rounds: 40 },
+    { timeoutMs: 1, clientMs: 100, earlierRounds: 0, rounds: 10 },
+  ])("a read fails once it and all streams have waited for its timeout: %j", (row) => {
+    const { wait, advance } = downloads();
+    advance(row.earlierRounds, row.clientMs);
+    const read = wait(row.timeoutMs);
+    const patient = wait(30_000);
+    advance(row.rounds - 1, row.clientMs);
+    expect(read.told).toEqual([]);
+    advance(2, row.clientMs);
+    expect([read.told, patient.told]).toEqual([["text"], []]);
+  });
+
+  test("a read outlasts its timeout behind streams that wait for the thread", () => {
+    const { wait, advance } = downloads();
+    const read = wait(1_000);
+    advance(300, 1);
+    expect(read.told).toEqual([]);
+  });
+
+  test("reads outlast their timeout behind slow clients while slots change hands", () => {
+    const { wait, advance, replaceOldest } = downloads();
+    const reads = Array.from({ length: 10 }, () => wait(1_000));
+    for (const _ of reads) {
+      advance(9, 100);
+      replaceOldest();
+    }
+    expect(reads.map(({ told }) => told[0])).toEqual(Array(10).fill("stream"));
+  });
+
   test("a read can be canceled while it waits for a slot, and while its thread hands it back", () => {
     const { harness, postpone } = fullPool();
     const waiting = postpone(harness.add());
