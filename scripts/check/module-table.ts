@@ -369,11 +369,20 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["cluster/host", "cluster/membership"],
   },
   "cluster/outbox": {
-    modules: ["base", "ports", "sql/words", "sql/results", "sql/request", "cluster/guest"],
-    types: ["peers/wire", "peers/transport", "service"],
+    modules: [
+      "base",
+      "base/streams",
+      "ports",
+      "sql/words",
+      "sql/results",
+      "sql/request",
+      "peers/wire",
+      "cluster/guest",
+    ],
+    types: ["peers/transport", "service"],
   },
   "cluster/settings": {
-    modules: ["ports", "sql/results"],
+    modules: ["base/streams", "ports", "sql/results"],
     types: [
       "base",
       "consensus/node",

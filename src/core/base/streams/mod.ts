@@ -7,6 +7,7 @@ export { interleave } from "./interleave.ts";
 export { peek, pulled } from "./peek.ts";
 export { reported } from "./reported.ts";
 export { RetryableBody } from "./retryable-body.ts";
+export { SerialQueue } from "./serial-queue.ts";
 export { type StopSignal, StopSwitch } from "./stop-switch.ts";
 export { type HeldMemory, StreamBody } from "./stream-body.ts";
 export { streamOf } from "./stream-of.ts";

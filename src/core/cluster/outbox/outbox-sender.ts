@@ -1,7 +1,8 @@
 import { type LogIndex, messageOf } from "../../base/mod.ts";
-import type { OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
+import { SerialQueue } from "../../base/streams/mod.ts";
+import { type OutboxDelivery, type OutboxTarget, unknownIndex } from "../../peers/wire/mod.ts";
 import type { Clock, Compression } from "../../ports/mod.ts";
-import { joinBatch, type OutboxAnswer, outboxLimits, type Rejection } from "../../sql/request/mod.ts";
+import { formatOfPart, joinBatch, type OutboxAnswer, outboxLimits, type Rejection } from "../../sql/request/mod.ts";
 import type { Conditions, HubRoute } from "../guest/mod.ts";
 import type { Source } from "./file-names.ts";
 import { deliver } from "./hub-calls.ts";
@@ -53,10 +54,10 @@ interface Batch {
 export class OutboxSender {
   readonly #options: SenderOptions;
   readonly #lanes = new Map<string, Lane>();
-  /** The end of the last turn. Giving up held writes takes a turn too, so that none of them is on its way. */
-  #turn: Promise<unknown> = Promise.resolve();
+  /** Batches take turns. Giving up held writes takes a turn too, so that none of them is on its way. */
+  readonly #turns = new SerialQueue();
   #storeProblem: string | null = null;
-  /** The last index that the hub has named, which is valid only on its route. A hub that knows none sends the largest number. */
+  /** The last index that the hub has named, which is valid only on its route. */
   #written: { readonly route: HubRoute; readonly index: LogIndex } | null = null;
 
   constructor(options: SenderOptions) {
@@ -78,7 +79,8 @@ export class OutboxSender {
       if (keeper.current === null) await this.#open();
       const [name, lane] = this.#nextLane() ?? [];
       const waitMs = lane === undefined ? reopenMs : lane.dueMs - ports.clock.monotonicMs();
-      if (name !== undefined && lane !== undefined && waitMs <= 0) await this.#inTurn(() => this.#advance(name, lane));
+      if (name !== undefined && lane !== undefined && waitMs <= 0)
+        await this.#turns.run(() => this.#advance(name, lane));
       else await conditions.until(() => stopping.aborted || this.#isDue(), waitMs);
     }
   }
@@ -99,7 +101,7 @@ export class OutboxSender {
   /** Turns the writes of all held lanes into rejected ones. Returns their number. */
   rejectHeld(): Promise<number> {
     const { keeper } = this.#options;
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       const held = await keeper.run((store) =>
         [...store.lanes].flatMap(([name, files]) => (this.#lanes.get(name)?.state.isHeld ? files : [])),
       );
@@ -107,12 +109,6 @@ export class OutboxSender {
       for (const { source } of held) count += await keeper.run((store) => rejectAll(store, source));
       return count;
     });
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work);
-    this.#turn = result.catch(() => undefined);
-    return result;
   }
 
   async #open(): Promise<void> {
@@ -175,7 +171,7 @@ export class OutboxSender {
 
     const { answer, index } = delivery;
     const hasAdvanced = answer.through > after;
-    if (index !== undefined && index < Number.MAX_SAFE_INTEGER) this.#written = { route, index };
+    if (index !== undefined && index !== unknownIndex) this.#written = { route, index };
     // Once nothing is pending, an application expects to see its writes. A backlog drains faster without that wait.
     if (index !== undefined && batch.isLast && answer.through >= after + entries.length) await route.awaitCopy(index);
     if (hasAdvanced) this.#report(batch, answer, await keeper.run((store) => settle(store, batch, answer)));
@@ -225,8 +221,7 @@ async function readBatch(store: OutboxStore, lane: string, bytesMax: number): Pr
   return { source: file.source, after, format, entries, isLast };
 }
 
-/** The library's writes begin with a brace, which rqlite's JSON never does. */
-const formatOf = (entry: Entry | undefined): Batch["format"] => (entry?.body[0] === 0x7b ? "single" : "json");
+const formatOf = (entry: Entry | undefined): Batch["format"] => formatOfPart(entry?.body[0]);
 
 /** The mark decides. It may be beyond the batch, after a lost answer or if a clone is ahead. Returns the rejections that were kept. */
 async function settle(store: OutboxStore, batch: Batch, answer: OutboxAnswer): Promise<readonly Rejection[]> {

@@ -1,4 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
+import { SerialQueue } from "../../base/streams/mod.ts";
 import type { Entropy } from "../../ports/mod.ts";
 import { NothingWritten, type OutboxDisk } from "./outbox-disk.ts";
 import { OutboxStore } from "./outbox-store.ts";
@@ -15,7 +16,7 @@ interface KeeperOptions {
 export class StoreKeeper {
   readonly #options: KeeperOptions;
   #store: OutboxStore | null = null;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #operations = new SerialQueue();
   #isClosed = false;
 
   constructor(options: KeeperOptions) {
@@ -28,19 +29,15 @@ export class StoreKeeper {
   }
 
   run<T>(operation: (store: OutboxStore) => T | Promise<T>): Promise<T> {
-    const result = this.#last.then(() => this.#run(operation));
-    this.#last = result.catch(() => undefined);
-    return result;
+    return this.#operations.run(() => this.#run(operation));
   }
 
   /** Resolves when the earlier operations have ended. Later ones fail. */
   close(): Promise<void> {
-    const closed = this.#last.then(async () => {
+    return this.#operations.run(async () => {
       this.#isClosed = true;
       await this.#store?.close().catch((error) => this.#options.log(`failed to remove a file: ${messageOf(error)}`));
     });
-    this.#last = closed;
-    return closed;
   }
 
   async #run<T>(operation: (store: OutboxStore) => T | Promise<T>): Promise<T> {

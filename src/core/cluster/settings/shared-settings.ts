@@ -1,4 +1,5 @@
 import type { LogIndex, Term } from "../../base/mod.ts";
+import { SerialQueue } from "../../base/streams/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { CaptureReply, Forwarder } from "../../requests/forwarding/mod.ts";
@@ -39,8 +40,8 @@ export class SharedSettings implements SettingsService {
   readonly #context: SettingsContext;
   readonly #ports: SettingsPorts;
   readonly #times: CaptureTimes;
-  /** Settles once the leader's last change has ended. */
-  #changed: Promise<unknown> = Promise.resolve();
+  /** Each change has to see the result of the previous one. */
+  readonly #changes = new SerialQueue();
   /** Monotonic time at which row changes were last needed or this node became leader. Null on followers. */
   #neededMs: number | null = null;
   #cancelTimer: (() => void) | null = null;
@@ -70,7 +71,7 @@ export class SharedSettings implements SettingsService {
     if (cluster.role !== "leader") return notLeader;
     const { term } = cluster;
     this.#needed();
-    const fault = await this.#serialized(async () => {
+    const fault = await this.#changes.run(async () => {
       const isOn = store.settings.isSettled && this.current.capture !== null;
       return isOn ? null : this.#change({ capture: true }, term);
     });
@@ -100,7 +101,7 @@ export class SharedSettings implements SettingsService {
     const { host, guard, local } = this.#context;
     const { role, term } = host.cluster;
     if (role !== "leader") return notLeader;
-    const fault = await this.#serialized(async () => {
+    const fault = await this.#changes.run(async () => {
       if (this.current[feature]) return null;
       const end = await guard.whenAllCanRead(() => local.cluster.changeSettings({ [feature]: true }, term), feature);
       if (end === null) this.#ports.log.log("store", `${title} are in use: older versions can no longer join`);
@@ -110,7 +111,7 @@ export class SharedSettings implements SettingsService {
   }
 
   async saveWebhook(webhook: WebhookPosition | null, term: Term): Promise<boolean> {
-    const fault = await this.#serialized(() => this.#change({ webhook }, term));
+    const fault = await this.#changes.run(() => this.#change({ webhook }, term));
     if (fault === null) this.#needed();
     return fault === null;
   }
@@ -118,7 +119,7 @@ export class SharedSettings implements SettingsService {
   /** Tells all nodes to erase their files, if this node leads. Returns whether that is committed. */
   async announceErasure(): Promise<boolean> {
     const { term } = this.#context.host.cluster;
-    return (await this.#serialized(() => this.#change({ erasure: true }, term))) === null;
+    return (await this.#changes.run(() => this.#change({ erasure: true }, term))) === null;
   }
 
   /** As of the latest settings in the log, committed or not. */
@@ -129,7 +130,7 @@ export class SharedSettings implements SettingsService {
   /** Commits the leader's `ForeignKeysOff` unless the log already has it. If that fails, it applies only while this node leads. */
   async shareForeignKeysOff(current: () => ForeignKeysOff | null): Promise<void> {
     const { term } = this.#context.host.cluster;
-    const fault = await this.#serialized(async () => {
+    const fault = await this.#changes.run(async () => {
       const foreignKeysOff = current();
       const textOf = (one: ForeignKeysOff | null): string =>
         JSON.stringify([one?.untilMs, one?.databases, one?.states]);
@@ -146,13 +147,6 @@ export class SharedSettings implements SettingsService {
     if ((capture !== null) !== wasOn)
       this.#ports.log.log("store", `row changes are ${capture === null ? "no longer " : ""}recorded`);
     return fault;
-  }
-
-  /** Serializes changes, so that each sees the result of the previous one. */
-  #serialized<T>(change: () => Promise<T>): Promise<T> {
-    const next = this.#changed.then(change);
-    this.#changed = next.catch(() => undefined);
-    return next;
   }
 
   async #hasArrived(since: LogIndex): Promise<boolean> {
@@ -188,7 +182,7 @@ export class SharedSettings implements SettingsService {
   #checkAfter(delayMs: number): void {
     this.#cancelTimer ??= this.#ports.timers.after(delayMs, () => {
       this.#cancelTimer = null;
-      void this.#serialized(() => this.#check());
+      void this.#changes.run(() => this.#check());
     });
   }
 

@@ -47,6 +47,7 @@ export {
   type GuestRefusal,
   type GuestWelcome,
   type HubUpdate,
+  unknownIndex,
 } from "./guest-messages.ts";
 export { type HeadValue, unpackHead } from "./head.ts";
 export {

@@ -33,6 +33,10 @@ export function joinBatch(bodies: readonly Uint8Array[]): Uint8Array<ArrayBuffer
   return batch;
 }
 
+/** Returns the format of a body in a batch. The library's writes in an outbox begin with a brace, which rqlite's JSON never does. */
+export const formatOfPart = (firstByte: number | undefined): "single" | "json" =>
+  firstByte === 0x7b ? "single" : "json";
+
 /** Returns views of the bodies, or null if `batch` is malformed or has too many. */
 export function splitBatch(
   batch: Uint8Array,

@@ -5,7 +5,7 @@
 import { decodeContinuation, parseJson } from "../../base/mod.ts";
 import { type BodyFormat, isHrana } from "../results/mod.ts";
 import { beginsWith, statementRanges, tokensOf, wordOf } from "../words/mod.ts";
-import { joinBatch, lengthBytes, splitBatch } from "./batch.ts";
+import { formatOfPart, joinBatch, lengthBytes, splitBatch } from "./batch.ts";
 import { decodeBaton } from "./hrana-stream.ts";
 import { type KnownSchema, sqlSummary } from "./sql-summary.ts";
 
@@ -60,8 +60,7 @@ function* hranaTexts(json: string): Generator<string> {
 }
 
 function textsOf(format: BodyFormat, head: Uint8Array): Iterable<string> {
-  // The library's writes in an outbox begin with a brace.
-  if (format === "batch") return textsOf(head[lengthBytes] === 0x7b ? "single" : "json", head.subarray(lengthBytes));
+  if (format === "batch") return textsOf(formatOfPart(head[lengthBytes]), head.subarray(lengthBytes));
   if (format === "transaction") {
     const inner = decodeContinuation(head.slice());
     return inner === null ? [] : textsOf(inner.format, inner.body);

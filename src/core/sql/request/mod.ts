@@ -4,6 +4,7 @@ export {
   type BatchErrors,
   decodeErrors,
   encodeErrors,
+  formatOfPart,
   joinBatch,
   lostErrors,
   notBegun,
