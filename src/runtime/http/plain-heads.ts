@@ -6,7 +6,6 @@
  * which all connections share. A connection first compares its bytes with its own last template, and never with another client's,
  * because the time of that comparison could reveal credentials.
  */
-import { Buffer } from "node:buffer";
 import { asksForWebSocket } from "../../core/ports/mod.ts";
 
 /** A valid head without the length of its body. */
@@ -32,6 +31,7 @@ const closing = /(?:^|,)\s*close\s*(?:,|$)/i;
 /** Headers that change where a message ends, or what must precede its response. */
 const framing = ["transfer-encoding", "expect", "proxy-connection"];
 const zero = 0x30;
+const encoder = new TextEncoder();
 
 const templatesMax = 64;
 /** A full cache starts afresh after this many misses. With a new key in each request, evicting at each miss would only make garbage old. */
@@ -122,7 +122,8 @@ function parseTemplate(text: string, lengthAt: number | null): Template | null {
   };
 }
 
-const bytesOf = (text: string): Uint8Array => Buffer.from(text, "latin1");
+/** A valid head is ASCII. A `Buffer` would keep Node's whole pool of 64 KiB alive for each idle connection. */
+const bytesOf = (text: string): Uint8Array => encoder.encode(text);
 
 /** Avoids a view of the bytes, since on Bun an array's first view costs 0.6 µs and more work for the garbage collector. */
 export function hasAt(bytes: Uint8Array, from: number, part: Uint8Array): boolean {

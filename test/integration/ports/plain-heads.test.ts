@@ -103,3 +103,9 @@ test("heads that differ only in their length share a template, also after more o
   expect(long.template).toBe(short.template);
   expect([short.get("content-length"), long.get("content-length")]).toEqual(["7", "1234"]);
 });
+
+test("the head that an idle connection keeps holds on to no more bytes than its own", () => {
+  const text = withLength("12");
+  const { before, after } = (new PlainHeads().read(text) as PlainHead).template;
+  for (const part of [before, after]) expect(part?.buffer.byteLength).toBeLessThan(text.length);
+});
