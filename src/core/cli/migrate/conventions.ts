@@ -109,8 +109,9 @@ export const plainWords = {
   /** What follows that word in a heading, which has no subject of its own: `-- Down SQL` or `-- Undo the above:`, but not `-- Undo step 12`. */
   restOfHeading:
     /^(?:[ _](?:the|this|above|all|everything|migrations?|steps?|changes?|statements?|manually))*(?: *$| *(?![-/#]\w)[^\w '"`]|[ _](?:sql|script|section|instructions|plan|if|in case|for)\b)/,
-  /** Such a word as part of an application's own term: `down payments` or `reverse lookup`, but not `reverse the rename`. */
-  everyday: /^(?:down|downgrade|reverse)[ _-](?!(?:the|this|of|to|path|part|operation)\b)[a-z]/,
+  /** Such a word as part of an application's own term: `down payments` or `reverse lookup`, but not `reverse the rename` or `downgrade schema`. */
+  everyday:
+    /^(?:down|downgrade|reverse)[ _-](?!(?:the|this|it|of|to|above|below|goes|here|path|part|operation|migration|script|sql|schema|query|queries|statement|change|rollback|revert|undo)s?\b)[a-z]/,
   /** A header in lower case that denies that the step can be undone, or says how to get back what it removes: `-- Down: not needed`. */
   noteOnRemoval:
     /(?::| is| -) (?:(?:none|nothing|n\/a|no-?op|irreversible|impossible|unsupported|not (?:possible|needed|required|supported|provided|available|reversible))(?! ?\w)|re-?(?:create|add)\b|restore .*backup)/,

@@ -71,13 +71,15 @@ export function undoes(later: readonly Statement[], earlier: readonly Statement[
   return done.some(isReversed) || done.some(isUndoneByRebuild) || distinctEffects(uncopied).some(isLost);
 }
 
-/** Returns whether `later` removes an object or a column that `earlier` has added, without using it in another statement. */
+/** Returns whether `later` removes an object or a column that `earlier` has added, and no other statement uses it. Dropping or emptying is no use. */
 export function dropsUnused(later: readonly Statement[], earlier: readonly Statement[]): boolean {
   const added = new Set(distinctEffects(earlier).flatMap((effect) => (effect.type === "add" ? keyOf(effect) : [])));
+  const isUse = ({ verb, names }: Statement): boolean =>
+    verb === "delete" ? names.includes("where") : verb !== "alter" && verb !== "drop";
+  const used = new Set(later.filter(isUse).flatMap(({ names }) => names));
   return distinctEffects(later).some((effect) => {
     if (effect.type !== "remove" || effect.part === "rows" || !added.has(keyOf(effect))) return false;
-    const name = effect.part?.slice("column ".length) ?? effect.object;
-    return later.filter(({ names }) => names.includes(name)).length === 1;
+    return !used.has(effect.part?.slice("column ".length) ?? effect.object);
   });
 }
 

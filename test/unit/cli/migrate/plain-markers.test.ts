@@ -36,6 +36,15 @@ const sentences = [
   "-- Revert by moving the rows back",
   "-- Rollback the deletion",
   "-- Undo index removal",
+  "-- down-migration",
+  "-- Down-script",
+  "-- Down rollback",
+  "-- Down queries",
+  "-- Down goes here",
+  "-- Downgrade schema",
+  "-- Reverse changes made above",
+  "-- Reverse operations",
+  "-- Reverse it",
 ];
 
 /** These announce no undo SQL: their first word belongs to the application, or they contain that SQL themselves. */
@@ -139,6 +148,9 @@ const discarding: readonly Halves[] = [
   ["ALTER TABLE t ADD c;", "UPDATE t SET a = 0;\nALTER TABLE t DROP c;"],
   ["ALTER TABLE t RENAME TO u;", "ALTER TABLE u RENAME TO t;"],
   ["CREATE INDEX i ON t(a);", "DROP INDEX i;"],
+  ["ALTER TABLE t ADD c;\nALTER TABLE u ADD c;", "ALTER TABLE t DROP c;\nALTER TABLE u DROP c;"],
+  ["CREATE TABLE a(x);", "DELETE FROM a;\nDROP TABLE a;"],
+  ["CREATE TABLE a(x);\nALTER TABLE t ADD a;", "ALTER TABLE t DROP a;\nDROP TABLE a;"],
 ];
 
 function expectWhole(file: string): void {
