@@ -6,9 +6,15 @@ export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
+/** On the path of every request, pass a function if the text contains values, because machine code would build it for each call. */
+type AssertionMessage = string | (() => string);
+
+const violation = (message: AssertionMessage): AssertionError =>
+  new AssertionError(`assertion failed: ${typeof message === "string" ? message : message()}`);
+
 /** Stops the node if `condition` is false, in production too. */
-export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new AssertionError(`assertion failed: ${message}`);
+export function assert(condition: boolean, message: AssertionMessage): asserts condition {
+  if (!condition) throw violation(message);
 }
 
 /** Ends an exhaustive switch. A new case does not compile until it is handled. */
@@ -17,8 +23,8 @@ export function unreachable(value: never): never {
 }
 
 /** Returns a value that is known to exist. `message` says why it must. */
-export function present<T>(value: T | undefined | null, message: string): T {
-  if (value === undefined || value === null) throw new AssertionError(`assertion failed: ${message}`);
+export function present<T>(value: T | undefined | null, message: AssertionMessage): T {
+  if (value === undefined || value === null) throw violation(message);
   return value;
 }
 

@@ -70,7 +70,7 @@ class EntrySizes {
   #throughIndex(index: number): number {
     if (index === this.#first - 1) return this.#before;
     const total = this.#totals[index - this.#first];
-    assert(total !== undefined, `entry ${index} has no known size`);
+    assert(total !== undefined, () => `entry ${index} has no known size`);
     return total;
   }
 }
@@ -114,7 +114,7 @@ export class TermHistory {
   append(runs: readonly TermRun[], count: number): void {
     for (const run of runs) {
       const lastTerm = this.lastTerm;
-      assert(run.term >= lastTerm && run.term > 0, `I4: term ${run.term} after ${lastTerm}`);
+      assert(run.term >= lastTerm && run.term > 0, () => `I4: term ${run.term} after ${lastTerm}`);
       const continues = this.#runs.at(-1)?.term === run.term;
       if (!continues) this.#runs.push(run);
     }
@@ -255,8 +255,8 @@ export class LogMetadata {
   /** Appends entries, which must begin directly after the last one. */
   append(entries: EntryRange): void {
     const fault = rangeError(entries);
-    assert(fault === null, `I14: ${fault}`);
-    assert(entries.first === this.lastIndex + 1, `I14: entries at ${entries.first} after ${this.lastIndex}`);
+    assert(fault === null, () => `I14: ${fault}`);
+    assert(entries.first === this.lastIndex + 1, () => `I14: entries at ${entries.first} after ${this.lastIndex}`);
     this.#terms.append(entries.runs, entries.bytes.length);
     this.#sizes.append(entries.bytes);
     this.#configurations.append(entries.configurations);

@@ -50,7 +50,7 @@ export class EngineJobs {
     const job = present(this.#jobs[0], "the engine reports only what it was given");
     assert(
       job.type === type && job.jobId === jobId,
-      `the engine reports ${type} ${jobId}, but is at ${job.type} ${job.jobId}`,
+      () => `the engine reports ${type} ${jobId}, but is at ${job.type} ${job.jobId}`,
     );
     return job as Extract<EngineJob, { type: Type }>;
   }

@@ -191,7 +191,7 @@ export function receiveAppendEntriesResponse(server: Server, message: AppendEntr
   if (message.round > progress.round) progress.round = message.round;
   let advanced = false;
   if (message.success) {
-    assert(message.matchIndex <= server.log.lastIndex, `I7: ${message.from} matches beyond the leader's log`);
+    assert(message.matchIndex <= server.log.lastIndex, () => `I7: ${message.from} matches beyond the leader's log`);
     if (message.matchIndex < message.prevLogIndex) progress.syncingTick = server.nowTick;
     advanced = progress.advanceMatch(message.matchIndex);
     startReplicating(server, progress, message);

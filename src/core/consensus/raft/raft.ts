@@ -82,7 +82,7 @@ function appended(server: Server, epoch: Epoch, entries: EntryRange): void {
 /** Handles a completed sync of the log. On the leader, this counts toward the quorum like a follower's acknowledgement. */
 function persisted(server: Server, epoch: Epoch, index: LogIndex): void {
   if (epoch !== server.epoch) return;
-  assert(index <= server.log.lastIndex, `I3: ${index} on disk, the log ends at ${server.log.lastIndex}`);
+  assert(index <= server.log.lastIndex, () => `I3: ${index} on disk, the log ends at ${server.log.lastIndex}`);
   if (index <= server.durableIndex) return;
   server.durableIndex = index;
   if (server.role.name === "leader") advanceCommit(server, server.role);

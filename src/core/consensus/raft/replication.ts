@@ -93,12 +93,12 @@ export function skipCompacted(leader: Leader, index: LogIndex): void {
 }
 
 export const progressOf = (leader: Leader, id: NodeId): Progress =>
-  present(leader.progress.get(id), `I9: no progress of ${id}`);
+  present(leader.progress.get(id), () => `I9: no progress of ${id}`);
 
 function sendAppendEntries(server: Server, leader: Leader, to: NodeId, entries: EntryRange): void {
   const progress = progressOf(leader, to);
   const prevLogIndex = logIndex(entries.first - 1);
-  const prevLogTerm = present(server.log.termAt(prevLogIndex), `I7: entry ${prevLogIndex} is not in the log`);
+  const prevLogTerm = present(server.log.termAt(prevLogIndex), () => `I7: entry ${prevLogIndex} is not in the log`);
   const leaderCommit = server.commitIndex;
   const last = lastOf(entries);
   progress.sentTick = server.nowTick;

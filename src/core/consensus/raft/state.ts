@@ -258,7 +258,7 @@ export class Server {
 
   commitTo(index: LogIndex): void {
     if (index <= this.#commitIndex) return;
-    assert(index <= this.log.lastIndex, `I2: commit ${index} beyond the log's end ${this.log.lastIndex}`);
+    assert(index <= this.log.lastIndex, () => `I2: commit ${index} beyond the log's end ${this.log.lastIndex}`);
     this.#commitIndex = index;
     this.outbox.push({ type: "commit", index });
   }
@@ -293,7 +293,7 @@ export class Server {
       this.role.name === "follower",
       `I11: ${this.role.name} received a message of ${leader}, which leads its term`,
     );
-    assert(this.leader === null || this.leader === leader, `I11: ${this.leader} and ${leader} lead one term`);
+    assert(this.leader === null || this.leader === leader, () => `I11: ${this.leader} and ${leader} lead one term`);
     this.leader = leader;
     this.presumedLeader = leader;
     this.leaderContactTick = this.nowTick;

@@ -362,7 +362,7 @@ export class EntryAppender {
   }
 
   #assertTerm(term: Term): void {
-    assert(term <= this.currentTerm && term >= this.log.last.term, `entries of term ${term} may be appended`);
+    assert(term <= this.currentTerm && term >= this.log.last.term, () => `entries of term ${term} may be appended`);
   }
 }
 

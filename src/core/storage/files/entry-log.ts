@@ -184,7 +184,7 @@ export class EntryLog {
       "pagesAt" in entry ? { ...entry, pagesAt, pages: { ...entry.pages, places } } : entry,
       segment,
     );
-    assert(entryFrames.ok, `entry ${index} has all its parts before it`);
+    assert(entryFrames.ok, () => `entry ${index} has all its parts before it`);
     return entryFrames.value;
   }
 

@@ -86,7 +86,7 @@ export class EntryTable {
   }
 
   push(point: LogPoint, size: EntrySize): void {
-    assert(point.index === this.lastIndex + 1, `entry ${point.index} follows ${this.lastIndex}`);
+    assert(point.index === this.lastIndex + 1, () => `entry ${point.index} follows ${this.lastIndex}`);
     if (this.#length === this.#terms.length) this.#grow();
     const bytes = this.bytes + size.entryBytes;
     const row = this.#length++;
@@ -222,7 +222,7 @@ export class EntryTable {
 
   #rowOf(index: LogIndex): number {
     const row = index - this.#start.index - 1;
-    assert(row >= 0 && row < this.#length, `entry ${index} is in the log`);
+    assert(row >= 0 && row < this.#length, () => `entry ${index} is in the log`);
     return row;
   }
 

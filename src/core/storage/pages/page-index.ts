@@ -80,7 +80,7 @@ export class PageIndex {
   /** Adds an entry. Indexes must ascend. */
   add(entryFrames: EntryFrames): void {
     const { index, pageCount, pageSize, pgnos, segments, positions } = entryFrames;
-    assert(index > this.newest, `entry ${index} comes after ${this.newest}`);
+    assert(index > this.newest, () => `entry ${index} comes after ${this.newest}`);
     if (entryFrames.image === null) {
       assert(pageSize === this.#baseAt(index).pageSize, "only an image changes the page size");
     } else {
@@ -122,7 +122,7 @@ export class PageIndex {
   addAll({ indexes, pageCounts, versions }: IndexedEntries): void {
     for (let place = 0; place < indexes.length; place++) {
       const index = logIndex(indexes[place] ?? 0);
-      assert(index > this.newest, `entry ${index} comes after ${this.newest}`);
+      assert(index > this.newest, () => `entry ${index} comes after ${this.newest}`);
       this.#entries.push({ index, pageCount: pageCounts[place] ?? 0 });
     }
     const { pgnos, segments, positions } = versions;
@@ -273,7 +273,7 @@ export class PageIndex {
 
   #baseAt(at: LogIndex): BaseShape {
     let base = this.base;
-    assert(at >= base.index, `snapshot ${at} is older than the base file, which is at ${base.index}`);
+    assert(at >= base.index, () => `snapshot ${at} is older than the base file, which is at ${base.index}`);
     for (const later of this.#bases) if (later.index <= at) base = later;
     return base;
   }
