@@ -96,7 +96,7 @@ export class Heap {
     this.#words[pointer >> 2] = value;
   }
 
-  /** Reads a non-negative integer of 64 bits, which is exact up to 2^53. */
+  /** Reads an integer of 64 bits, which is rounded unless it is a safe integer. */
   int64(pointer: number): number {
     return (this.word(pointer) >>> 0) + this.word(pointer + 4) * 2 ** 32;
   }

@@ -14,7 +14,6 @@ export interface WasmExports {
   sqlite3_bind_parameter_count(statement: number): number;
   sqlite3_bind_parameter_name(statement: number, index: number): number;
   sqlite3_bind_text(statement: number, index: number, text: number, length: number, destructor: number): number;
-  sqlite3_changes(database: number): number;
   sqlite3_clear_bindings(statement: number): number;
   sqlite3_close_v2(database: number): number;
   sqlite3_collation_needed(database: number, argument: number, callback: number): number;

@@ -11,7 +11,8 @@ const itemBytesMax = 64;
 /** A JSON writer, compact or indented by four spaces. Its output matches rqlite's byte for byte. */
 export class JsonOutput extends ByteOutput {
   #pretty = false;
-  #depth = 0;
+  /** Number of open brackets, which callers only read, for `rewind`. */
+  depth = 0;
   /** True if the innermost bracket is still empty. */
   #isFirstItem = true;
 
@@ -19,30 +20,25 @@ export class JsonOutput extends ByteOutput {
   restart(pretty: boolean): void {
     this.clear();
     this.#pretty = pretty;
-    this.#depth = 0;
+    this.depth = 0;
     this.#isFirstItem = true;
-  }
-
-  /** Number of open brackets, for `rewind`. */
-  get depth(): number {
-    return this.#depth;
   }
 
   /** Returns to an earlier `length` and `depth`, which the caller read after `item`. */
   rewind(length: number, depth: number): void {
     this.length = length;
-    this.#depth = depth;
+    this.depth = depth;
     this.#isFirstItem = false;
   }
 
   open(bracket: "[" | "{"): void {
     this.byte(bracket === "[" ? 0x5b : 0x7b);
-    this.#depth++;
+    this.depth++;
     this.#isFirstItem = true;
   }
 
   close(bracket: "]" | "}"): void {
-    this.#depth--;
+    this.depth--;
     if (this.#pretty && !this.#isFirstItem) this.#newline();
     this.byte(bracket === "]" ? 0x5d : 0x7d);
     this.#isFirstItem = false;
@@ -68,11 +64,15 @@ export class JsonOutput extends ByteOutput {
   /** Writes a member's name. The name must not need escapes. Returns its offset, for `cut`. */
   member(name: string): number {
     this.item();
-    const offset = this.length;
-    this.byte(0x22);
-    this.ascii(name);
-    this.byte(0x22);
-    this.#colon();
+    this.reserve(name.length + '"": '.length);
+    const { bytes, length: offset } = this;
+    let at = offset;
+    bytes[at++] = 0x22;
+    for (let i = 0; i < name.length; i++) bytes[at++] = name.charCodeAt(i);
+    bytes[at++] = 0x22;
+    bytes[at++] = 0x3a;
+    if (this.#pretty) bytes[at++] = 0x20;
+    this.length = at;
     return offset;
   }
 
@@ -86,7 +86,8 @@ export class JsonOutput extends ByteOutput {
   memberQuoted(name: Uint8Array): void {
     this.item();
     this.raw(name);
-    this.#colon();
+    this.byte(0x3a);
+    if (this.#pretty) this.byte(0x20);
   }
 
   /** Writes UTF-8 as a JSON string. Returns false if it is too big. */
@@ -151,13 +152,8 @@ export class JsonOutput extends ByteOutput {
     return true;
   }
 
-  #colon(): void {
-    this.byte(0x3a);
-    if (this.#pretty) this.byte(0x20);
-  }
-
   #newline(): void {
-    const width = 1 + this.#depth * indent;
+    const width = 1 + this.depth * indent;
     this.reserve(width);
     this.bytes.fill(0x20, this.length, this.length + width);
     this.bytes[this.length] = 0x0a;

@@ -1,5 +1,5 @@
 import type { Clock } from "../../ports/mod.ts";
-import { type ChangeCounters, noCounters, type SqlConnection } from "../sqlite/mod.ts";
+import type { SqlConnection } from "../sqlite/mod.ts";
 import { beginEnvelope, endEnvelope, writeTime } from "./envelope.ts";
 import { plainFailure } from "./failure.ts";
 import type { JsonOutput } from "./json-output.ts";
@@ -50,7 +50,7 @@ export class ResponseWriter implements ResultSink {
 
   /** Writes the whole entry, because rqlite reads the counters after a statement's first step. */
   begin(): void {
-    this.endWriteEntry(this.#connection.counters());
+    this.endWriteEntry(this.#connection.lastInsertRowid, this.#connection.changes);
   }
 
   row(): "enough" {
@@ -74,14 +74,12 @@ export class ResponseWriter implements ResultSink {
     this.output.close("}");
   }
 
-  /** Ends the entry of a write. `counters` is null if the SQL had no statement. */
-  endWriteEntry(counters: ChangeCounters | null): void {
+  /** Ends the entry of a write. It leaves out the counters that are 0. */
+  endWriteEntry(lastInsertRowid: number | bigint, changes: number): void {
     const { output } = this;
-    const { lastInsertRowid, changes } = counters ?? noCounters;
-    if (lastInsertRowid !== 0n) {
+    if (lastInsertRowid !== 0) {
       output.member("last_insert_id");
-      const rowid = Number(lastInsertRowid);
-      if (Number.isSafeInteger(rowid)) output.integer(rowid);
+      if (typeof lastInsertRowid === "number") output.integer(lastInsertRowid);
       else output.ascii(String(lastInsertRowid));
     }
     if (changes !== 0) {

@@ -57,6 +57,8 @@ const pragmaBytesMax = 100;
  */
 const changesOffset = 104;
 const totalChangesOffset = 112;
+/** `lastRowid` in the same structure. Reading these fields saves the bigints that SQLite's functions would return for each write. */
+const lastRowidOffset = 40;
 
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
 export class Connection implements NativeConnection {
@@ -250,7 +252,7 @@ export class Connection implements NativeConnection {
   counters(): ChangeCounters {
     return {
       lastInsertRowid: this.heap.exports.sqlite3_last_insert_rowid(this.database),
-      changes: this.heap.exports.sqlite3_changes(this.database),
+      changes: this.changes,
       totalChanges: this.totalChanges,
     };
   }
@@ -261,8 +263,16 @@ export class Connection implements NativeConnection {
     this.heap.setInt64(this.database + totalChangesOffset, counters.totalChanges);
   }
 
+  get lastInsertRowid(): number | bigint {
+    const rowid = this.heap.int64(this.database + lastRowidOffset);
+    return Number.isSafeInteger(rowid) ? rowid : this.heap.exports.sqlite3_last_insert_rowid(this.database);
+  }
+
+  get changes(): number {
+    return this.heap.word(this.database + changesOffset);
+  }
+
   get totalChanges(): number {
-    // `sqlite3_total_changes64` would allocate a bigint for each write.
     return this.heap.int64(this.database + totalChangesOffset);
   }
 

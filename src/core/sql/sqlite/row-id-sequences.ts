@@ -90,16 +90,20 @@ export class RowIdSequence {
 /** A hash table of sequences in shared memory. It takes no locks, because a reader thread may be terminated at any time. */
 export class RowIdSequences {
   readonly #slots: BigInt64Array;
+  /** The two halves of the time of the last reservation, which can be read without allocating a bigint. */
+  readonly #usedMsWords: Int32Array;
   readonly #clock: Clock;
 
   constructor(clock: Clock, memory: ArrayBufferLike = new ArrayBuffer(1024)) {
     this.#slots = new BigInt64Array(memory);
+    this.#usedMsWords = new Int32Array(memory, Field.usedMs * BigInt64Array.BYTES_PER_ELEMENT, 2);
     this.#clock = clock;
   }
 
   /** False if there is no sequence at all, as on a node without parallel transactions. */
   get isInUse(): boolean {
-    return this.#isRecent(Atomics.load(this.#slots, Field.usedMs));
+    const wasEverUsed = this.#usedMsWords[0] !== 0 || this.#usedMsWords[1] !== 0;
+    return wasEverUsed && this.#isRecent(Atomics.load(this.#slots, Field.usedMs));
   }
 
   /** `key` is a 64-bit hash of the names of the database and the table. */

@@ -41,9 +41,9 @@ export class StatementCache<S extends CachedStatement> {
 
   /** Checks out the idle statement for the SQL from `from` on, until `put`. Returns null if there is none. */
   take(sql: Uint8Array, from: number): S | null {
-    this.#soughtKey = hash(sql, from);
-    const found = this.#entries.get(this.#soughtKey);
-    if (found === undefined || !found.isIdle || !sameText(found.statement.text, sql, from)) return null;
+    // The statements of a bulk request usually repeat, which saves the hash.
+    const found = fits(this.#taken, sql, from) ? this.#taken : this.#find(sql, from);
+    if (found === null) return null;
     this.#missCount = 0;
     found.isIdle = false;
     found.wasUsed = true;
@@ -51,7 +51,13 @@ export class StatementCache<S extends CachedStatement> {
     return found.statement;
   }
 
-  /** Whether `put` would turn away the SQL of the last `take`, as unlikely to be sent again. */
+  #find(sql: Uint8Array, from: number): Entry<S> | null {
+    this.#soughtKey = hash(sql, from);
+    const found = this.#entries.get(this.#soughtKey) ?? null;
+    return fits(found, sql, from) ? found : null;
+  }
+
+  /** Whether `put` would turn away the SQL that the last `take` has missed, as unlikely to be sent again. */
   get wouldRefuse(): boolean {
     return this.#missCount >= missesMax && this.#refused[this.#soughtKey % refusedMax] !== this.#soughtKey;
   }
@@ -79,6 +85,7 @@ export class StatementCache<S extends CachedStatement> {
   /** Evicts statements until at most `countMax` are left. Returns those that the caller must finalize now. */
   trim(countMax: number): readonly S[] {
     const out: S[] = [];
+    this.#taken = null;
     for (const [oldest, entry] of this.#entries) {
       if (this.#entries.size <= countMax && this.#bytes <= bytesMax) break;
       this.#entries.delete(oldest);
@@ -104,6 +111,9 @@ function hash(bytes: Uint8Array, from: number): number {
   for (let at = from; at < bytes.length; at += 1) value = Math.imul(value ^ (bytes[at] ?? 0), 0x01000193);
   return (value ^ (value >>> 30)) & 0x3fffffff;
 }
+
+const fits = (entry: Entry<CachedStatement> | null, sql: Uint8Array, from: number): boolean =>
+  entry?.isIdle === true && sameText(entry.statement.text, sql, from);
 
 function sameText(text: Uint8Array, sql: Uint8Array, from: number): boolean {
   if (text.length !== sql.length - from) return false;

@@ -186,6 +186,15 @@ describe("change counters", () => {
     statement.release();
     expect(writer.counters()).toEqual({ lastInsertRowid: 3n, changes: 2, totalChanges: 11 });
   });
+
+  test.each([1, -1, 2 ** 31, -(2 ** 32), 2 ** 53 - 1, 1 - 2 ** 53, 2n ** 53n + 1n, 2n ** 63n - 1n, -(2n ** 63n)])(
+    "a connection reports the row ID %s exactly, as a number if that is safe",
+    (rowid) => {
+      const { writer } = database(sqlite, "CREATE TABLE t(a INTEGER PRIMARY KEY)");
+      rows(writer, `INSERT INTO t VALUES(7), (${rowid})`);
+      expect([writer.lastInsertRowid, writer.changes]).toEqual([rowid, 2]);
+    },
+  );
 });
 
 // The parent resolves more violations than the transaction has caused, which makes SQLite's counter negative.
