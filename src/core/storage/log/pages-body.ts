@@ -1,6 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import { EntryKind } from "./entry-header.ts";
-import { aligned, alignment, getNatural, setNatural } from "./fields.ts";
+import { aligned, alignment, getNatural, getWord, setNatural } from "./fields.ts";
 import { decodeReplies, noReplies } from "./logged-replies.ts";
 
 const version = 1;
@@ -103,11 +103,10 @@ export function encodePagesHead(
 
 /** Returns the number of pages in a body, and the position of their hashes. */
 function frameTableOf(body: Uint8Array): { readonly frameCount: number; readonly hashesAt: number } {
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength);
-  const rowsAt = at.answers + view.getUint32(at.answerWords, true) * wordBytes;
+  const rowsAt = at.answers + getWord(body, at.answerWords) * wordBytes;
   return {
-    frameCount: view.getUint32(at.frameCount, true),
-    hashesAt: rowsAt + inWords(view.getUint32(at.rowBytes, true)),
+    frameCount: getWord(body, at.frameCount),
+    hashesAt: rowsAt + inWords(getWord(body, at.rowBytes)),
   };
 }
 
@@ -142,8 +141,7 @@ export function plainHead(body: Uint8Array): Uint8Array {
 }
 
 /** Returns the number of parts before a `pages` body that this node has made. */
-const partCountOf = (body: Uint8Array): number =>
-  new DataView(body.buffer, body.byteOffset, body.byteLength).getUint32(at.partCount, true);
+const partCountOf = (body: Uint8Array): number => getWord(body, at.partCount);
 
 /** Whether an entry, in a log or on the wire, belongs to a transaction that is split into several entries. */
 export function isSplitEntry(kind: number, body: Uint8Array): boolean {

@@ -80,7 +80,7 @@ export class DifferenceWriter {
     for (const pgno of pgnos) if (this.#bases.takesDifference(pgno, isSplit)) candidates++;
     if (candidates === 0 || candidates * candidateShare < pgnos.length) return null;
     const places = new Int32Array(pgnos.length);
-    const { records, wholeCount } = this.#findDifferences(body, headBytes, places, isSplit);
+    const { records, wholeCount } = this.#findDifferences(body, pgnos, headBytes, places, isSplit);
     const checkedBytes = aligned(headBytes + records.byteLength);
     const bodyBytes = checkedBytes + wholeCount * pageSize;
     if (bodyBytes >= body.length) return null;
@@ -99,6 +99,7 @@ export class DifferenceWriter {
   /** Returns the records, valid until the next call. Fills `places`, where a delta's offset counts from the first record. */
   #findDifferences(
     body: Uint8Array,
+    pgnos: Uint32Array,
     headBytes: number,
     places: Int32Array,
     isSplit: boolean,
@@ -109,7 +110,7 @@ export class DifferenceWriter {
     let records = this.#records;
     let used = 0;
     let wholeCount = 0;
-    for (const [nth, pgno] of pgnosOf(body).entries()) {
+    for (const [nth, pgno] of pgnos.entries()) {
       const start = used + recordHeadWords;
       if (start + pageWords >= records.length) records = widen(records, new Uint32Array(2 * (start + pageWords)));
       let end = start;

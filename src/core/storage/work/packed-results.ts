@@ -31,6 +31,8 @@ export interface WriterUse {
 
 const kinds = { json: 0, stream: 1, other: 2 } as const;
 const headLength = 5;
+/** Copying results up to this size costs less than asking for their buffer, which Bun has to create first. */
+const copiedBytesMax = 1000;
 
 /** Whether a body owns its buffer, so that it can be transferred. A large one may have spare capacity (`ByteOutput.take`). */
 const isOwn = ({ buffer, byteOffset, length }: Uint8Array): boolean =>
@@ -70,8 +72,11 @@ export class ResultPacker {
   take(effects?: readonly DirectEffect[]): PackedResults {
     const [first] = this.#bodies;
     // A single long body is passed on without a copy.
-    const bytes = this.#bodies.length === 1 && first !== undefined && isOwn(first) ? first : joinBytes(this.#bodies);
-    const heads = Float64Array.from(this.#heads);
+    const bytes =
+      this.#bodies.length === 1 && first !== undefined && first.length > copiedBytesMax && isOwn(first)
+        ? first
+        : joinBytes(this.#bodies);
+    const heads = new Float64Array(this.#heads);
     const packed = { heads, bytes, others: this.#others, counts: this.counter.take(), effects };
     this.#heads = [];
     this.#bodies = [];
@@ -86,8 +91,7 @@ export const resultsIn = ({ heads }: PackedResults): number => heads.length / he
 
 /** Returns the transfer list for a message with these results. */
 export const buffersOf = ({ heads, bytes, others, returned = [] }: PackedResults): readonly ArrayBuffer[] => [
-  heads.buffer,
-  bytes.buffer,
+  ...(bytes.length > copiedBytesMax ? [heads.buffer, bytes.buffer] : []),
   ...others.flatMap((other) => (other.type === "watched" ? other.results.map(({ entry }) => entry.buffer) : [])),
   ...returned.map(({ body }) => body.buffer),
 ];
@@ -101,7 +105,7 @@ export function unpackResults({ heads, bytes, others }: PackedResults): readonly
   for (let at = 0; at < heads.length; at += headLength) {
     const id = requestId(heads[at] ?? -1);
     const kind = heads[at + 1];
-    const body = bytes.subarray(heads[at + 2], heads[at + 3]);
+    const body = heads.length === headLength ? bytes : bytes.subarray(heads[at + 2], heads[at + 3]);
     const statements = heads[at + 4] ?? 0;
     if (kind === kinds.other)
       results.push({ ...present(others[heads[at + 2] ?? -1], "a packed result came along"), id });

@@ -27,13 +27,13 @@ test("every kind of query result round-trips through the message format between 
   expect([...unpackResults(noResults)]).toEqual([]);
 });
 
-test("sending a single result between threads doesn't copy its body, unless that is a view into a larger buffer", () => {
+test("sending a single long result between threads doesn't copy its body, unless that is a view into a larger buffer", () => {
   const packer = new ResultPacker();
-  const body = bytes("a long answer");
+  const body = bytes("a long answer".repeat(200));
   packer.add(requestId(1), { type: "stream", body, statements: 1 });
   expect(packer.take().bytes).toBe(body);
-  packer.add(requestId(1), { type: "stream", body: body.subarray(2, 6), statements: 1 });
+  packer.add(requestId(1), { type: "stream", body: body.subarray(2, 1302), statements: 1 });
   const { bytes: part } = packer.take();
-  expect(new TextDecoder().decode(part)).toBe("long");
-  expect(part.buffer.byteLength).toBe(4);
+  expect(new TextDecoder().decode(part)).toBe("long answera ".repeat(100));
+  expect(part.buffer.byteLength).toBe(1300);
 });
