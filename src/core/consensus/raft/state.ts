@@ -291,7 +291,7 @@ export class Server {
   recordLeaderContact(leader: NodeId): void {
     assert(
       this.role.name === "follower",
-      `I11: ${this.role.name} received a message of ${leader}, which leads its term`,
+      () => `I11: ${this.role.name} received a message of ${leader}, which leads its term`,
     );
     assert(this.leader === null || this.leader === leader, () => `I11: ${this.leader} and ${leader} lead one term`);
     this.leader = leader;

@@ -7,7 +7,7 @@ import type { StatementRequest, ThreadResult } from "./statement-messages.ts";
 export interface PackedResults {
   /** For each result: request ID, kind, start and end in `bytes` (or index in `others`), number of statements. */
   readonly heads: Float64Array<ArrayBuffer>;
-  /** All bodies, concatenated. The buffer is transferred. */
+  /** All bodies, concatenated, in a buffer of their own. */
   readonly bytes: Uint8Array<ArrayBuffer>;
   /** The rare results that have failed, are replayed or have no body, in order. */
   readonly others: readonly ThreadResult[];
@@ -89,9 +89,18 @@ export class ResultPacker {
 /** Returns the number of results. */
 export const resultsIn = ({ heads }: PackedResults): number => heads.length / headLength;
 
-/** Returns the transfer list for a message with these results. */
-export const buffersOf = ({ heads, bytes, others, returned = [] }: PackedResults): readonly ArrayBuffer[] => [
-  ...(bytes.length > copiedBytesMax ? [heads.buffer, bytes.buffer] : []),
+/** Returns the buffers of these results. */
+export const buffersOf = (results: PackedResults): readonly ArrayBuffer[] => [
+  results.heads.buffer,
+  results.bytes.buffer,
+  ...rareBuffersOf(results),
+];
+
+/** Returns the transfer list for a message with these results. Short bodies are cloned instead. */
+export const transferListOf = (results: PackedResults): readonly ArrayBuffer[] =>
+  results.bytes.length > copiedBytesMax ? buffersOf(results) : rareBuffersOf(results);
+
+const rareBuffersOf = ({ others, returned = [] }: PackedResults): readonly ArrayBuffer[] => [
   ...others.flatMap((other) => (other.type === "watched" ? other.results.map(({ entry }) => entry.buffer) : [])),
   ...returned.map(({ body }) => body.buffer),
 ];

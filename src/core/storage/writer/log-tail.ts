@@ -1,7 +1,7 @@
 import type { LogIndex, Outcome, Term } from "../../base/mod.ts";
 import { changedError, commitResult } from "../../sql/results/mod.ts";
 import type { AppendedEntries, Storage, TransactionChanges } from "../files/mod.ts";
-import { buffersOf, type FromEngine, noResults, type ThreadPorts } from "../work/mod.ts";
+import { type FromEngine, noResults, type ThreadPorts, transferListOf } from "../work/mod.ts";
 import { type Job, settle } from "./job.ts";
 import { fullError } from "./named-commits.ts";
 
@@ -105,7 +105,6 @@ export class LogTail {
       this.#appender.log.checkFiles(this.#appender.versions.index.base.file);
     }
     this.#unsynced = [];
-    for (const report of reports)
-      post(report, report.type === "executed" && report.results !== noResults ? buffersOf(report.results) : []);
+    for (const report of reports) post(report, report.type === "executed" ? transferListOf(report.results) : []);
   }
 }

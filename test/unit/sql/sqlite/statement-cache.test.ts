@@ -79,3 +79,16 @@ test("the statement cache stops admitting SQL that never repeats, but still admi
   expect(cache.take(utf8("SELECT 'again'"), 0)).not.toBeNull();
   expect(isAdded("SELECT 'new'")).toBe(true);
 });
+
+test("the statement cache never hands out a statement that it has evicted, and takes back one that was in use", () => {
+  const cache = new StatementCache<{ readonly text: Uint8Array }>();
+  const statement = { text: utf8("SELECT 1") };
+  cache.put(statement);
+  expect(cache.take(statement.text, 0)).toBe(statement);
+  expect(cache.trim(0)).toEqual([]);
+  expect(cache.put(statement)).toEqual([]);
+  expect(cache.take(statement.text, 0)).toBe(statement);
+  cache.put(statement);
+  expect(cache.trim(0)).toEqual([statement]);
+  expect(cache.take(statement.text, 0)).toBeNull();
+});

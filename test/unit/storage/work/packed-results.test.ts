@@ -1,7 +1,14 @@
 import { expect, test } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
 import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
-import { noResults, ResultPacker, type UnpackedResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
+import {
+  buffersOf,
+  noResults,
+  ResultPacker,
+  transferListOf,
+  type UnpackedResult,
+  unpackResults,
+} from "../../../../src/core/storage/work/mod.ts";
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 
@@ -36,4 +43,15 @@ test("sending a single long result between threads doesn't copy its body, unless
   const { bytes: part } = packer.take();
   expect(new TextDecoder().decode(part)).toBe("long answera ".repeat(100));
   expect(part.buffer.byteLength).toBe(1300);
+});
+
+test.each([
+  [10, 0],
+  [2000, 2],
+])("a result of %i bytes transfers %i buffers, but counts in full as received memory", (length, transferred) => {
+  const packer = new ResultPacker();
+  packer.add(requestId(1), { type: "stream", body: new Uint8Array(length), statements: 1 });
+  const packed = packer.take();
+  expect(transferListOf(packed)).toHaveLength(transferred);
+  expect(buffersOf(packed).map(({ byteLength }) => byteLength)).toEqual([packed.heads.byteLength, length]);
 });
