@@ -11,8 +11,7 @@ const itemBytesMax = 64;
 /** A JSON writer, compact or indented by four spaces. Its output matches rqlite's byte for byte. */
 export class JsonOutput extends ByteOutput {
   #pretty = false;
-  /** Number of open brackets, which callers only read, for `rewind`. */
-  depth = 0;
+  #depth = 0;
   /** True if the innermost bracket is still empty. */
   #isFirstItem = true;
 
@@ -20,25 +19,30 @@ export class JsonOutput extends ByteOutput {
   restart(pretty: boolean): void {
     this.clear();
     this.#pretty = pretty;
-    this.depth = 0;
+    this.#depth = 0;
     this.#isFirstItem = true;
+  }
+
+  /** Number of open brackets, for `rewind`. */
+  get depth(): number {
+    return this.#depth;
   }
 
   /** Returns to an earlier `length` and `depth`, which the caller read after `item`. */
   rewind(length: number, depth: number): void {
     this.length = length;
-    this.depth = depth;
+    this.#depth = depth;
     this.#isFirstItem = false;
   }
 
   open(bracket: "[" | "{"): void {
     this.byte(bracket === "[" ? 0x5b : 0x7b);
-    this.depth++;
+    this.#depth++;
     this.#isFirstItem = true;
   }
 
   close(bracket: "]" | "}"): void {
-    this.depth--;
+    this.#depth--;
     if (this.#pretty && !this.#isFirstItem) this.#newline();
     this.byte(bracket === "]" ? 0x5d : 0x7d);
     this.#isFirstItem = false;
@@ -153,7 +157,7 @@ export class JsonOutput extends ByteOutput {
   }
 
   #newline(): void {
-    const width = 1 + this.depth * indent;
+    const width = 1 + this.#depth * indent;
     this.reserve(width);
     this.bytes.fill(0x20, this.length, this.length + width);
     this.bytes[this.length] = 0x0a;
