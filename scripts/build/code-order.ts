@@ -45,18 +45,9 @@ async function readAndWrite(url: string): Promise<void> {
 }
 
 async function sendWithParameters(url: string): Promise<void> {
-  const send = async (path: string, ...statement: readonly unknown[]): Promise<void> => {
-    const request = {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify([statement]),
-    };
-    const answer = await (await fetch(`${url}${path}`, request)).text();
-    if (!answer.startsWith(`{"results"`) || answer.includes(`"error"`)) throw new Error(`${statement[0]}: ${answer}`);
-  };
   for (let id = 1; id <= rounds; id++) {
-    await send("/db/execute", "UPDATE notes SET text = ? WHERE id = ?", "note ".repeat(id), id);
-    await send("/db/query", "SELECT * FROM notes WHERE id = ?", id);
-    await send("/db/query", `SELECT * FROM notes WHERE id = ${id}`);
+    await execute(url, [["UPDATE notes SET text = ? WHERE id = ?", "note ".repeat(id), id]]);
+    await query(url, ["SELECT * FROM notes WHERE id = ?", id]);
+    await query(url, `SELECT * FROM notes WHERE id = ${id}`);
   }
 }

@@ -8,8 +8,11 @@ const { httpClient } = nodePorts;
 
 const answerBytesMax = 1024 * 1024;
 
+/** SQL, alone or with its parameters. */
+type Statement = string | readonly [sql: string, ...values: unknown[]];
+
 /** Posts statements. Throws if the answer has any error. */
-export async function execute(url: string, statements: readonly string[], parameters = ""): Promise<void> {
+export async function execute(url: string, statements: readonly Statement[], parameters = ""): Promise<void> {
   const response = await fetch(`${url}/db/execute${parameters}`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -21,7 +24,7 @@ export async function execute(url: string, statements: readonly string[], parame
 }
 
 /** Returns the answer to one query as text. Throws if it has any error. */
-export async function query(url: string, sql: string, parameters = ""): Promise<string> {
+export async function query(url: string, sql: Statement, parameters = ""): Promise<string> {
   const response = await fetch(`${url}/db/query${parameters}`, {
     method: "POST",
     headers: { "content-type": "application/json" },
