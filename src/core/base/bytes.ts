@@ -1,5 +1,8 @@
 /** Small functions on byte arrays. */
 
+/** Bun creates the `ArrayBuffer` of an array up to this size only for a view or a transfer, which costs more than copying the array. */
+export const copiedBytesMax = 1000;
+
 /** Returns whether the bytes are equal. Stops at the first difference, so it is not for secrets: see `sameSecret`. */
 export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
   if (one.length !== other.length) return false;

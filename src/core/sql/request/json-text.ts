@@ -1,4 +1,5 @@
 /** Decodes JSON strings, and the numbers and BLOBs that clients put in them. */
+import { copiedBytesMax } from "../../base/mod.ts";
 import { putCodePoint } from "../results/mod.ts";
 
 /** The raw bytes between a string's quotes. They may be a view of the body. */
@@ -10,9 +11,6 @@ export interface JsonString {
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Integers of up to this length are exact as doubles. */
 const safeDigitsMax = 15;
-
-/** Bun keeps arrays up to this size without an `ArrayBuffer`, until a view needs one. */
-const copiedBytesMax = 1000;
 
 /** For a longer run of bytes without an escape, `indexOf` and `copyWithin` are faster than a loop. */
 const shortRunBytes = 128;
@@ -29,7 +27,7 @@ const padding = 0x3d;
 
 export const textOf = (utf8: Uint8Array): string => decoder.decode(utf8);
 
-/** Returns a view, or a copy if `bytes` is short, because on Bun the first view of a short array costs more than that. */
+/** Returns a view, or a copy if `bytes` is so short that a copy is cheaper. */
 export const partOf = (bytes: Uint8Array, start: number, end: number): Uint8Array =>
   bytes.length <= copiedBytesMax ? bytes.slice(start, end) : bytes.subarray(start, end);
 

@@ -1,4 +1,4 @@
-import { joinBytes, present, type RequestId, requestId } from "../../base/mod.ts";
+import { copiedBytesMax, joinBytes, present, type RequestId, requestId } from "../../base/mod.ts";
 import type { DirectEffect } from "../../sql/executor/mod.ts";
 import { RunCounter, type RunCounts } from "./run-counts.ts";
 import type { StatementRequest, ThreadResult } from "./statement-messages.ts";
@@ -31,8 +31,6 @@ export interface WriterUse {
 
 const kinds = { json: 0, stream: 1, other: 2 } as const;
 const headLength = 5;
-/** Copying results up to this size costs less than asking for their buffer, which Bun has to create first. */
-const copiedBytesMax = 1000;
 
 /** Whether a body owns its buffer, so that it can be transferred. A large one may have spare capacity (`ByteOutput.take`). */
 const isOwn = ({ buffer, byteOffset, length }: Uint8Array): boolean =>
