@@ -57,11 +57,13 @@ export class StringRules {
     this.#effect = null;
   }
 
-  /** Returns whether the statement that ends at `tail` provides the string's entry. */
-  isLast(sql: Uint8Array, tail: number, isForRows: boolean): boolean {
+  /** Returns whether the statement from `from` to `tail` provides the string's entry. */
+  isLast(sql: Uint8Array, from: number, tail: number, isForRows: boolean, isAutocommit: boolean): boolean {
     if (isBlankFrom(sql, tail)) return true;
     if (this.#endpoint === "load" || !endsAt(sql, tail)) return false;
-    return isForRows || this.#runsInFull(sql);
+    if (!isForRows) return this.#runsInFull(sql);
+    const isUnpaired = statementKind(sql, from) === "transaction" && this.#isUnpaired(sql, from, isAutocommit);
+    return !isUnpaired || this.#runsInFull(sql);
   }
 
   /** Returns whether a string that returns rows skips the statement at `from`, which is not its last. */

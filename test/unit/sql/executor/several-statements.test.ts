@@ -18,6 +18,16 @@ describe("the text after a string's last statement", () => {
       expect(answer).toBe(entries(idEntry(1), idEntry(2)));
   });
 
+  test.each(endings)("%j after a BEGIN or COMMIT without its counterpart doesn't fail a read", (ending) => {
+    const made = database();
+    for (const verb of ["BEGIN", "COMMIT"]) {
+      const body = [verb + ending, "SELECT 1 AS id"];
+      for (const answer of [made.query(body), made.request(body)]) expect(answer).toBe(entries("{}", idEntry(1)));
+    }
+    const paired = [`BEGIN${ending}`, "SELECT 1 AS id", "COMMIT"];
+    expect(made.query(paired)).toBe(entries("{}", idEntry(1), "{}"));
+  });
+
   test.each(endings)("%j changes neither the effect nor the result of a write", (ending) => {
     const made = database();
     const returning = (id: number): string[] => [`${insert(id)} RETURNING id${ending}`];
