@@ -235,6 +235,14 @@ test("starting over drops only the views that steps create, and only if the firs
   expect(await column(db, viewsSql)).toEqual(["Later view", "own"]);
 });
 
+test.each([{ baseline: 1 }, { repair: 1 }])("%j adopts a database that has only a view", async (options) => {
+  const view = "CREATE VIEW settings AS SELECT 1 AS level";
+  const db = await unnamed();
+  await db.exec(view);
+  expect(await db.migrate([view, table], options)).toMatchObject({ to: 2 });
+  expect(await column(db, "SELECT level FROM settings")).toEqual([1]);
+});
+
 test("a load that fails leaves the history as it is", async () => {
   const db = await named();
   await db.exec(table + record(1));

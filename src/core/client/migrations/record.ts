@@ -19,6 +19,7 @@ export interface MigrationState {
   /** `PRAGMA user_version`. */
   readonly version: number;
   readonly hasTables: boolean;
+  readonly hasViews: boolean;
   readonly record: readonly RecordedStep[];
 }
 
@@ -40,24 +41,26 @@ export function hashOfTokens(sql: string): string {
   return [first, second].map((half) => (half >>> 0).toString(16).padStart(8, "0")).join("");
 }
 
+const hasAny = (type: "table" | "view"): string =>
+  `EXISTS(SELECT 1 FROM sqlite_schema WHERE type = '${type}' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quolite_*')`;
 // The prefix `temp.` keeps a table of the same name from hiding a PRAGMA function.
 const stateQuery = (record: string): string =>
   `SELECT user_version AS version, (${record}) AS record,
-  EXISTS(SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quolite_*') AS hasTables
+  ${hasAny("table")} AS hasTables, ${hasAny("view")} AS hasViews
   FROM temp.pragma_user_version`;
 const recordQuery =
   "SELECT json_group_array(json_object('name', name, 'hash', hash, 'editedHash', edited_hash) ORDER BY position) FROM quolite_migrations";
 
 export async function readState(target: MigrationTarget, consistency?: Consistency): Promise<MigrationState> {
-  type Row = { readonly version: number; readonly hasTables: number; readonly record: string };
+  type Row = Readonly<{ version: number; hasTables: number; hasViews: number; record: string }>;
   const read = (record: string): Promise<Row[]> => readRows(target, stateQuery(record), consistency);
   const [row] = await read(recordQuery).catch((error: unknown) => {
     if (!/no such table/.test(Object(error).message)) throw error;
     // If another run creates the table meanwhile, the guard notices it.
     return read("'[]'");
   });
-  const { version, hasTables, record } = row as Row;
-  return { version, hasTables: hasTables === 1, record: JSON.parse(record) };
+  const { version, hasTables, hasViews, record } = row as Row;
+  return { version, hasTables: hasTables === 1, hasViews: hasViews === 1, record: JSON.parse(record) };
 }
 
 /** Returns a text that changes whenever a step is applied or the history is repaired. */
