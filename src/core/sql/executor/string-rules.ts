@@ -14,6 +14,7 @@ import type { SqlStatement } from "../sqlite/mod.ts";
 import {
   endsAt,
   isBlankFrom,
+  isSpace,
   readStatement,
   type StatementEffect,
   scriptEffect,
@@ -23,6 +24,8 @@ import {
   storesNoData,
 } from "../words/mod.ts";
 import { isWrite } from "./scope.ts";
+
+const semicolon = 0x3b;
 
 /** A statement's place in a request: the index of its string, and its offset there. */
 interface Place {
@@ -58,12 +61,10 @@ export class StringRules {
   }
 
   /** Returns whether the statement from `from` to `tail` provides the string's entry. */
-  isLast(sql: Uint8Array, from: number, tail: number, isForRows: boolean, isAutocommit: boolean): boolean {
+  isLast(sql: Uint8Array, from: number, tail: number, isForRows: boolean): boolean {
     if (isBlankFrom(sql, tail)) return true;
     if (this.#endpoint === "load" || !endsAt(sql, tail)) return false;
-    if (!isForRows) return this.#runsInFull(sql);
-    const isUnpaired = statementKind(sql, from) === "transaction" && this.#isUnpaired(sql, from, isAutocommit);
-    return !isUnpaired || this.#runsInFull(sql);
+    return (isForRows && !isHiddenBySemicolons(sql, from, tail)) || this.#runsInFull(sql);
   }
 
   /** Returns whether a string that returns rows skips the statement at `from`, which is not its last. */
@@ -95,6 +96,10 @@ export class StringRules {
     return this.#facts;
   }
 }
+
+/** `BEGIN;;` has no rows to hide, and running it would fail reads that rqlite and earlier releases accept. */
+const isHiddenBySemicolons = (sql: Uint8Array, from: number, tail: number): boolean =>
+  statementKind(sql, from) === "transaction" && sql.subarray(tail).every((byte) => byte === semicolon || isSpace(byte));
 
 function isEnding(sql: Uint8Array, from: number): boolean {
   if (statementKind(sql, from) !== "transaction") return false;

@@ -18,14 +18,22 @@ describe("the text after a string's last statement", () => {
       expect(answer).toBe(entries(idEntry(1), idEntry(2)));
   });
 
-  test.each(endings)("%j after a BEGIN or COMMIT without its counterpart doesn't fail a read", (ending) => {
+  test.for([
+    { body: ["BEGIN;;", "SELECT 1 AS id"] },
+    { body: ["COMMIT; ;\n", "SELECT 1 AS id"] },
+    { body: ["BEGIN;;", "SELECT 1 AS id", "COMMIT; SELECT 1 AS id"] },
+    { body: ["SELECT 1 AS id", "COMMIT;;"], transaction: true },
+    { body: ["BEGIN; -- read", "SELECT 1 AS id", "COMMIT"] },
+  ])("doesn't make a read fail at its BEGIN or COMMIT: %j", ({ body, transaction = false }) => {
     const made = database();
-    for (const verb of ["BEGIN", "COMMIT"]) {
-      const body = [verb + ending, "SELECT 1 AS id"];
-      for (const answer of [made.query(body), made.request(body)]) expect(answer).toBe(entries("{}", idEntry(1)));
-    }
-    const paired = [`BEGIN${ending}`, "SELECT 1 AS id", "COMMIT"];
-    expect(made.query(paired)).toBe(entries("{}", idEntry(1), "{}"));
+    const expected = entries(...body.map((sql) => (sql.includes("SELECT") ? idEntry(1) : "{}")));
+    expect(made.query(body, { transaction })).toBe(expected);
+    expect(made.request(body, { transaction })).toBe(expected);
+  });
+
+  test("doesn't make a query fail at a BEGIN IMMEDIATE with a second semicolon", () => {
+    const body = ["BEGIN IMMEDIATE;;", "SELECT 1 AS id", "COMMIT;;"];
+    expect(database().query(body)).toBe(entries("{}", idEntry(1), "{}"));
   });
 
   test.each(endings)("%j changes neither the effect nor the result of a write", (ending) => {
