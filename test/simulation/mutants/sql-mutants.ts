@@ -55,7 +55,7 @@ export const sqlMutants: readonly Mutant[] = [
     name: "comment-is-last-statement",
     about: "a comment after the semicolon hides a statement's rows",
     file: "src/core/sql/executor/rqlite-script.ts",
-    from: "rules.isLast(sql, tail, isForRows)",
+    from: "rules.isLast(sql, from, tail, isForRows)",
     to: "isBlankFrom(sql, tail)",
     ...search,
   },
