@@ -43,12 +43,9 @@ export const labelOf = ({ name, number }: KnownStep): string => name ?? `step ${
 const hasSameSql = (row: RecordedStep, { hash }: KnownStep): boolean => row.hash === hash || row.editedHash === hash;
 const withRows = (steps: readonly KnownStep[]): Applied => new Map(steps.map((step) => [step, rowOf(step)]));
 
-/**
- * Recorded steps run again only in a database that has no table left, and whose version no longer counts them all. Without a record, views
- * are no leftovers of steps, so the database can be adopted.
- */
-export const startsOver = ({ version, hasTables, hasViews, record }: MigrationState): boolean =>
-  !hasTables && (record.length === 0 ? version === 0 && !hasViews : version >= 0 && version < record.length);
+/** Recorded steps run again only in a database that has no table left, and whose version no longer counts them all. */
+export const startsOver = ({ version, hasTables, record }: MigrationState): boolean =>
+  !hasTables && (version === 0 || (version > 0 && version < record.length));
 
 export function planMigration(state: MigrationState, steps: readonly KnownStep[], options: PlanOptions): Plan {
   const { version, record } = state;

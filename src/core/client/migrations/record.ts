@@ -18,8 +18,8 @@ export interface RecordedStep {
 export interface MigrationState {
   /** `PRAGMA user_version`. */
   readonly version: number;
+  /** Without a record, views count too, because they can't be leftovers of steps. */
   readonly hasTables: boolean;
-  readonly hasViews: boolean;
   readonly record: readonly RecordedStep[];
 }
 
@@ -41,34 +41,33 @@ export function hashOfTokens(sql: string): string {
   return [first, second].map((half) => (half >>> 0).toString(16).padStart(8, "0")).join("");
 }
 
-const hasAny = (type: "table" | "view"): string =>
-  `EXISTS(SELECT 1 FROM sqlite_schema WHERE type = '${type}' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quolite_*')`;
 // The prefix `temp.` keeps a table of the same name from hiding a PRAGMA function.
 const stateQuery = (record: string): string =>
-  `SELECT user_version AS version, (${record}) AS record,
-  ${hasAny("table")} AS hasTables, ${hasAny("view")} AS hasViews
-  FROM temp.pragma_user_version`;
+  `SELECT user_version AS version, ${record} AS record, ` +
+  `EXISTS(SELECT 1 FROM sqlite_schema WHERE (type = 'table' OR ${record} = '[]') AND tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB 'quolite_*') AS hasTables ` +
+  "FROM temp.pragma_user_version";
 const recordQuery =
-  "SELECT json_group_array(json_object('name', name, 'hash', hash, 'editedHash', edited_hash) ORDER BY position) FROM quolite_migrations";
+  "(SELECT json_group_array(json_object('name', name, 'hash', hash, 'editedHash', edited_hash) ORDER BY position) FROM quolite_migrations)";
 
 export async function readState(target: MigrationTarget, consistency?: Consistency): Promise<MigrationState> {
-  type Row = Readonly<{ version: number; hasTables: number; hasViews: number; record: string }>;
+  type Row = { readonly version: number; readonly hasTables: number; readonly record: string };
   const read = (record: string): Promise<Row[]> => readRows(target, stateQuery(record), consistency);
   const [row] = await read(recordQuery).catch((error: unknown) => {
     if (!/no such table/.test(Object(error).message)) throw error;
     // If another run creates the table meanwhile, the guard notices it.
     return read("'[]'");
   });
-  const { version, hasTables, hasViews, record } = row as Row;
-  return { version, hasTables: hasTables === 1, hasViews: hasViews === 1, record: JSON.parse(record) };
+  const state = row as Row;
+  return { ...state, hasTables: state.hasTables === 1, record: JSON.parse(state.record) };
 }
 
 /** Returns a text that changes whenever a step is applied or the history is repaired. */
 export const stampOf = ({ version, record }: MigrationState): string =>
   `${version} ${record.length} ${record.at(-1)?.hash ?? ""}`;
 
-const stampQuery = `SELECT format('%d %d %s', user_version, (SELECT count(*) FROM quolite_migrations),
-  (SELECT hash FROM quolite_migrations ORDER BY position DESC)) FROM temp.pragma_user_version`;
+const stampQuery =
+  "SELECT format('%d %d %s', user_version, (SELECT count(*) FROM quolite_migrations), " +
+  "(SELECT hash FROM quolite_migrations ORDER BY position DESC)) FROM temp.pragma_user_version";
 
 /** Returns the statements that begin a step's transaction. They fail unless the database is still in the state that was planned for. */
 export const guardStatements = (state: MigrationState): string[] => [

@@ -57,11 +57,7 @@ test.each<Case>([
   ["strings that get names", ":a :b", "a b c", {}, "c"],
 ])("the plan for %s", (_, recorded, steps, facts, result, warning) => {
   const record = parsed(recorded);
-  const plan = planMigration(
-    { version: record.length, hasTables: true, hasViews: false, record, ...facts },
-    parsed(steps),
-    facts,
-  );
+  const plan = planMigration({ version: record.length, hasTables: true, record, ...facts }, parsed(steps), facts);
   if (result instanceof RegExp)
     expect(plan).toMatchObject({ type: "conflict", message: expect.stringMatching(result) });
   else expect(plan.type === "run" ? plan.pending.map(({ sql }) => sql).join(" ") : plan.type).toBe(result);
