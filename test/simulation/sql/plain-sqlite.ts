@@ -54,6 +54,9 @@ export class PlainConnection implements Disposable {
 
   run(sql: string, values: readonly SqlValue[] = []): Expected {
     const { inTransaction } = this;
+    // The PRAGMA has no effect then, except that it damages the built-in LIKE of all connections, also in later seeds.
+    if (sql.startsWith("PRAGMA case_sensitive_like") && this.#hasRunningStatement)
+      return { sql, columns: [], rows: [] };
     try {
       return { sql, ...this.#answer(inPlainDialect(sql), values) };
     } catch (error) {
@@ -109,6 +112,14 @@ export class PlainConnection implements Disposable {
 
   [Symbol.dispose](): void {
     this.db.close();
+  }
+
+  /** An R-Tree keeps a statement running from a write until the end of the transaction. */
+  get #hasRunningStatement(): boolean {
+    let statement = capi.sqlite3_next_stmt(this.db, 0);
+    while (statement !== 0 && !capi.sqlite3_stmt_busy(statement))
+      statement = capi.sqlite3_next_stmt(this.db, statement);
+    return statement !== 0;
   }
 
   #answer(sql: string, values: readonly SqlValue[]): Answer {
