@@ -4,7 +4,8 @@ import { execute, queryNumber } from "../../support/http-calls.ts";
 import { startNode } from "../../support/node-fixture.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
-const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 60000)";
+/** Makes a table of 51 MB, which just fits into the scan cache. */
+const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000)";
 
 test.each(runtimesFor("bun"))(
   "an idle node on %s releases its caches' memory, and keeps serving requests",
@@ -19,10 +20,17 @@ test.each(runtimesFor("bun"))(
     const inlineReads = (): Promise<number> => metric(server, 'quolite_reads_total{thread="main"}');
     await execute(url, [`CREATE TABLE t AS ${numbers} SELECT 0 AS n, randomblob(900) AS bytes FROM n`]);
     await useMainThread();
-    expect(await sum()).toBe(100);
+    // A cache grows only when its pages are read again.
+    for (let scan = 0; scan < 4; scan++) expect(await sum()).toBe(100);
 
-    const busyBytes = server.usage().residentBytes;
-    await expect.poll(() => busyBytes - server.usage().residentBytes, { timeout: 120_000 }).toBeGreaterThan(70e6);
+    // The first checkpoint starts another thread meanwhile.
+    let peakBytes = 0;
+    const releasedBytes = (): number => {
+      const { residentBytes } = server.usage();
+      peakBytes = Math.max(peakBytes, residentBytes);
+      return peakBytes - residentBytes;
+    };
+    await expect.poll(releasedBytes, { timeout: 120_000 }).toBeGreaterThan(45e6);
 
     const before = await inlineReads();
     await useMainThread();
