@@ -63,7 +63,9 @@ variant(
     await device.start(outboundTo(hub));
     await device.stop();
     await asAdmin(hub, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(6000000)"]);
-    await hub.stop();
+    // After a clean stop, the log would still have the entries that the replica lacks.
+    await fetch(`${hub.url}/snapshot`, { method: "POST" });
+    await hub.kill();
     hub.ports = { http: await freePort(), raft: await freePort() };
     const link = newLink(linkOf(1_000_000));
     const address = await link.addressOf(hub.ports.raft, "outside");
