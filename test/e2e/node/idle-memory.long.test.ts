@@ -23,7 +23,7 @@ test.each(runtimesFor("bun"))(
     // A cache grows only when its pages are read again.
     for (let scan = 0; scan < 4; scan++) expect(await sum()).toBe(100);
 
-    // The first checkpoint starts another thread meanwhile.
+    // Measure from the peak, because memory can still rise after the last request.
     let peakBytes = 0;
     const releasedBytes = (): number => {
       const { residentBytes } = server.usage();

@@ -14,6 +14,8 @@
  * - As in SQLite, the connection that drops `sqlite_stat1` keeps planning with those statistics, but here it also serves other clients.
  * - As in SQLite, a temporary view of `*` keeps its columns after the same connection has recreated its table. That lasts until the schema
  *   is parsed again, which our connections do at other times.
+ * - `PRAGMA case_sensitive_like` is ignored while a statement is running, where SQLite would damage its built-in LIKE. `PlainConnection`
+ *   leaves the PRAGMA out there too.
  * - ANALYZE raises `schema_version`.
  * - A transaction without the write lock can conflict, also with the sweeps of named databases.
  * - If such a transaction has changed no row, it commits nothing, so its skipped rows don't raise an AUTOINCREMENT counter.
