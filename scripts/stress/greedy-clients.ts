@@ -88,8 +88,9 @@ const rows = 200_000;
 const fill = `${numbers(rows)} INSERT INTO big(text) SELECT printf('%0100d', i) FROM n`;
 const pages = (bytes: number): string => `${numbers(bytes / 4096)} INSERT INTO t(a) SELECT zeroblob(3900) FROM n`;
 const plainRead = `POST /db/query HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 12\r\n\r\n["SELECT 1"]`;
+const oneByteChunks = `${"1\r\n \r\n".repeat(50_000)}0\r\n\r\n`;
 
-/** Sends the same beginning of a request through many connections, and waits. */
+/** Sends the same request, or the beginning of one, through many connections, and waits. */
 async function stall(beginning: string): Promise<string> {
   const crowd = await Crowd.gather(server.port, 1_000);
   const { statuses } = await crowd.ask(() => beginning, 1, 5_000, 1_000);
@@ -125,9 +126,10 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
     crowd.leave();
     return `${size} of 5000 stayed, ${JSON.stringify(statuses)}`;
   },
-  // Requests that never end.
+  // The first two of these requests never end.
   heads: () => stall(`POST /db/query HTTP/1.1\r\nHost: x\r\nX-Long: ${"x".repeat(60_000)}`),
   starts: () => stall(`POST /db/query HTTP/1.1\r\nHost: x\r\nContent-Length: 65000\r\n\r\n["${"x".repeat(60_000)}`),
+  chunks: () => stall(`POST /db/query HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${oneByteChunks}`),
   rows: () => clients(1, 1, () => post("/db/execute", sql(fill))),
   bodies: () => {
     const body = sql(`SELECT length('${"x".repeat(Number(values.body) - 100)}')`);

@@ -90,6 +90,7 @@ export function tenantTrials({ port, memoryBytes, bodyBytes, post, clients }: Tr
     `{"type":"request","request_id":9,"request":{"type":"batch","stream_id":0,"batch":{"steps":[${list(step)}]}}}`;
   const sixMegabytes = `${numbers(1_500)} SELECT zeroblob(3900) FROM n`;
   const longText = `SELECT 1 /*${"x".repeat(250_000)}*/`;
+  const emptyPongs = Buffer.alloc(480_000, "8a8000000000", "hex");
   const longValue = "SELECT hex(zeroblob(100000))";
   const longColumns = Array.from({ length: 1_500 }, (_, at) => `${at} + ${at} AS c${at}`).join();
   const views = Array.from("abcdefgh", (name) => `CREATE TEMP VIEW ${name} AS SELECT ${longColumns}`);
@@ -157,6 +158,12 @@ export function tenantTrials({ port, memoryBytes, bodyBytes, post, clients }: Tr
         client.ask({ type: "batch", stream_id: 0, batch: { steps: Array(20_000).fill({ stmt: { sql_id: 1 } }) } });
       }),
     "stored-texts": () => sockets(900, true, (client) => client.ask({ type: "store_sql", sql_id: 1, sql: longText })),
+    // Each of these arrives from all clients within one turn of the node's event loop.
+    "socket-bursts": () =>
+      sockets(900, true, (client) => {
+        for (const id of [1, 2, 3, 4]) client.ask({ type: "store_sql", sql_id: id, sql: longText.slice(0, 140_000) });
+      }),
+    "socket-frames": () => sockets(900, true, (client) => client.socket.write(emptyPongs)),
     "socket-tree": () => sockets(1, true, (client) => client.send(batchMessage("{}"))),
     "socket-bulk": () => sockets(1, true, (client) => client.send(batchMessage('{"stmt":{"sql":"SELECT 1"}}'))),
     "socket-halves": () => {

@@ -112,6 +112,8 @@ export interface MemoryPlan {
   readonly parseBytesMax: number;
   /** Memory for responses that clients are not reading. */
   readonly unsentBytesMax: number;
+  /** Memory for received bytes that wait to be parsed. */
+  readonly unparsedBytesMax: number;
   /** The size that `MemoryGuard` keeps the process under, or null. Several budgets together can fill a container of under 1 GiB. */
   readonly guardedBytes: number | null;
   /** Whether scheduled and continuous backups share one file thread, which saves 10 MB but lets a hung disk stop both. */
@@ -138,6 +140,7 @@ export function planMemory(systemBytes: number, processBytes = systemBytes, runt
     hasShortHeaders: node < 256,
     parseBytesMax: (nodeBytes - 64 * mebibyte) / 4,
     unsentBytesMax: Math.max(12 * mebibyte, (nodeBytes - 80 * mebibyte) / 4),
+    unparsedBytesMax: memoryShare(nodeBytes, 256 * mebibyte, 6 * mebibyte),
     guardedBytes: whole < 512 ? processBytes : system < 1024 ? systemBytes : null,
     sharesBackupThread: node <= 128,
     isV8Lean: system < 512,

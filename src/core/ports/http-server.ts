@@ -76,6 +76,8 @@ export interface ClientLimits {
   readonly idleMsMax: number;
   /** Limit on buffered response bytes. Beyond it, clients that are not reading are disconnected immediately. Default: no limit. */
   readonly unsentBytesMax?: number;
+  /** Limit on received bytes that wait for their turn to be parsed. Default: no limit. */
+  readonly unparsedBytesMax?: number;
   /** While this has no memory for buffered responses, clients that have read nothing for a second are disconnected too. */
   readonly processMemory?: ProcessMemory;
   /** Absent: the server has the port for itself. */

@@ -169,6 +169,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       headMsMax: config.httpRequestTimeoutMs,
       idleMsMax: config.httpIdleTimeoutMs,
       unsentBytesMax: config.memoryPlan.unsentBytesMax,
+      unparsedBytesMax: config.memoryPlan.unparsedBytesMax,
     };
     const started = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
     const threads = started?.ok === true ? started.value : null;

@@ -7,7 +7,7 @@ import type { TcpSocket } from "../shared/mod.ts";
 import { ChunkedFraming } from "./chunked-framing.ts";
 import { HeadRepair } from "./head-repair.ts";
 import { streamOver } from "./socket-stream.ts";
-import type { TimeSlices } from "./time-slices.ts";
+import type { SlicedInput, TimeSlices } from "./time-slices.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -27,9 +27,9 @@ const [lineFeed, carriageReturn] = [0x0a, 0x0d];
  *
  * The input is cut into pieces that each take little time whatever they contain, and `TimeSlices` decides when the next may follow.
  */
-export class ParserFeed {
+export class ParserFeed implements SlicedInput {
   readonly stream: Duplex;
-  /** Whether the connection has become a WebSocket, which keeps references to the bytes that it gets. */
+  /** Whether the connection has become a WebSocket. */
   isUpgraded = false;
   /** Whether the parser has failed. It would fail again for each further piece, and a few kilobytes of empty lines would take seconds. */
   isBroken = false;
@@ -59,7 +59,7 @@ export class ParserFeed {
     // The parser's listener runs first. A WebSocket's listener runs after this one, and must see this piece before the next.
     this.stream.on("data", () => {
       this.#isUnread = false;
-      if (!this.#isFeeding) void Promise.resolve().then(this.#feed);
+      if (!this.#isFeeding) void Promise.resolve().then(this.resume);
     });
   }
 
@@ -82,7 +82,7 @@ export class ParserFeed {
   add(bytes: Bytes | null): void {
     this.#chunks.push(bytes);
     this.#keptBytes += bytes?.length ?? 0;
-    this.#feed();
+    this.resume();
   }
 
   /** Called when the parser has read a request's headers. */
@@ -98,15 +98,17 @@ export class ParserFeed {
   /** Called when `node:http` has sent a response. */
   responded(): void {
     if (--this.#requests === 0 && this.#lastRequest?.complete === true) this.#lastRequest = null;
-    this.#feed();
+    this.resume();
   }
 
   close(): void {
     this.stream.destroy();
-    for (const chunk of this.#chunks.splice(0)) if (chunk !== null) this.#free(chunk);
+    for (const chunk of this.#chunks.splice(0)) if (chunk !== null) free(chunk);
+    this.#keptBytes = 0;
+    this.#passedBytes = 0;
   }
 
-  readonly #feed = (): void => {
+  readonly resume = (): void => {
     if (this.#isFeeding) return;
     this.#isFeeding = true;
     for (let chunk = this.#chunks[0]; chunk !== undefined && !this.#isUnread; chunk = this.#chunks[0]) {
@@ -115,7 +117,7 @@ export class ParserFeed {
         this.stream.push(null);
       } else if (this.isBroken || this.#passedBytes === chunk.length) this.#dropFirst(chunk);
       // A body of known length needs no parsing, and its waiting chunks would exhaust a small node's memory.
-      else if (this.#bodyBytesLeft === 0 && !this.#slices.admits(this.#feed)) break;
+      else if (this.#bodyBytesLeft === 0 && !this.#slices.admits(this)) break;
       else if (this.#isGap(chunk[this.#passedBytes])) this.#skipGap(chunk);
       // No further request may run after a response that closes the connection.
       else if (!this.isPipelined && (!this.stream.writableEnded || this.#isInBody || this.isUpgraded))
@@ -123,6 +125,8 @@ export class ParserFeed {
       else break;
     }
     this.#isFeeding = false;
+    // The socket reports its end only after this turn, in which a thousand others may be read and refused.
+    if (this.stream.destroyed) this.close();
     this.#fed();
   };
 
@@ -148,7 +152,8 @@ export class ParserFeed {
     const passed = isHead ? this.#repaired(piece) : piece;
     if (passed.length === 0) return;
     this.#isUnread = true;
-    this.stream.push(passed);
+    // A WebSocket keeps the pieces of an incomplete message, and a view would keep the whole chunk.
+    this.stream.push(this.isUpgraded && chunk.length >= freedBytesMin ? new Uint8Array(passed) : passed);
   }
 
   #repaired(piece: Bytes): Bytes {
@@ -168,13 +173,13 @@ export class ParserFeed {
     this.#chunks.shift();
     this.#passedBytes = 0;
     this.#keptBytes -= chunk.length;
-    this.#free(chunk);
+    free(chunk);
   }
+}
 
-  /** The parser copies what it reads, and an upload of 200 MB would otherwise leave 150 MB of garbage on Bun. */
-  #free(chunk: Bytes): void {
-    if (chunk.length >= freedBytesMin && !this.isUpgraded) freeBytes(chunk);
-  }
+/** The parser copies what it reads, and an upload of 200 MB would otherwise leave 150 MB of garbage on Bun. */
+function free(chunk: Bytes): void {
+  if (chunk.length >= freedBytesMin) freeBytes(chunk);
 }
 
 /** Returns the first possible end of an empty line, or a cut before it. In headers, the carriage return is optional. */

@@ -45,7 +45,7 @@ const listenForClients = (server: TcpServer, options: HttpServerOptions): Promis
   );
 
 async function servePlain(quirks: HttpQuirks, app: HttpApp, options: HttpServerOptions): Promise<HttpServer> {
-  const slices = new TimeSlices(clock, timers);
+  const slices = new TimeSlices(clock, timers, options.unparsedBytesMax);
   let h2: Http2Server | undefined;
   const acceptHttp2 = (socket: TcpSocket): void => {
     h2 ??= new Http2Server(quirks, app, options, slices);
@@ -69,7 +69,7 @@ async function serveHttps(
   options: HttpServerOptions,
   { tls, refused }: HttpsOptions,
 ): Promise<HttpServer> {
-  const slices = new TimeSlices(clock, timers);
+  const slices = new TimeSlices(clock, timers, options.unparsedBytesMax);
   const h1 = new Http1Server(quirks, app, options, slices, null);
   const h2 = new Http2Server(quirks, app, options, slices);
   const gate = new TlsGate(quirks, tls, ["h2", "http/1.1"], {

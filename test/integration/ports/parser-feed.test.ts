@@ -1,12 +1,17 @@
 import { createServer, type Server } from "node:http";
+import { PassThrough } from "node:stream";
 import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import type { HttpApp, HttpServerOptions } from "../../../src/core/ports/mod.ts";
+import { Http2Feed } from "../../../src/runtime/http/http2-feed.ts";
 import { createServeHttp } from "../../../src/runtime/http/mod.ts";
 import { ParserFeed } from "../../../src/runtime/http/parser-feed.ts";
 import { TimeSlices } from "../../../src/runtime/http/time-slices.ts";
 import { clock, type TcpSocket, timers } from "../../../src/runtime/shared/mod.ts";
 import { exchange } from "../../support/raw-http.ts";
+
+const head = "POST / HTTP/1.1\r\nHost: x\r\n";
+const chunkedHead = `${head}Transfer-Encoding: chunked\r\n\r\n`;
 
 test("closing a WebSocket with a backlog fails all unsent messages with one shared error object", async () => {
   const ignore = (): void => undefined;
@@ -19,6 +24,44 @@ test("closing a WebSocket with a backlog fails all unsent messages with one shar
   feed.close();
   await new Promise(setImmediate);
   expect([errors.length, new Set(errors).size]).toEqual([50, 1]);
+});
+
+test("a WebSocket that is terminated for a piece keeps only that piece, without waiting for the socket's end", async () => {
+  const ignore = (): void => undefined;
+  const socket = { write: ignore, destroy: ignore } as unknown as TcpSocket;
+  const feed = new ParserFeed({ emit: ignore } as unknown as Server, socket, new TimeSlices(clock, timers), ignore);
+  feed.isUpgraded = true;
+  const pieces: Buffer[] = [];
+  feed.stream.on("data", (piece) => {
+    pieces.push(piece);
+    feed.stream.destroy();
+  });
+  await new Promise(setImmediate);
+  const chunk = new Uint8Array(512 * 1024).fill(7);
+  feed.add(chunk);
+  expect([feed.keptBytes, chunk.length]).toEqual([0, 0]);
+  expect(pieces).toEqual([Buffer.alloc(16 * 1024, 7)]);
+});
+
+test.each([
+  [
+    "HTTP/1.1",
+    (socket: TcpSocket, slices: TimeSlices) => new ParserFeed(createServer(), socket, slices, () => undefined),
+  ],
+  ["HTTP/2", (socket: TcpSocket, slices: TimeSlices) => new Http2Feed({}, socket, slices)],
+])("%s input that can neither wait nor be parsed is dropped with its connection", async (_, feedOf) => {
+  const socket = new PassThrough();
+  let nowMs = 0;
+  const feed = feedOf(
+    socket as unknown as TcpSocket,
+    new TimeSlices({ monotonicMs: () => (nowMs += 1_000) }, timers, 0),
+  );
+  feed.stream.resume();
+  await new Promise(setImmediate);
+  const bytes = Buffer.from(`${head}a:${" ".repeat(100_000)}`);
+  if (feed instanceof ParserFeed) feed.add(bytes);
+  else socket.emit("data", bytes);
+  expect([feed.keptBytes, socket.destroyed]).toEqual([0, true]);
 });
 
 /** Feeds bytes at once to a parser whose pieces each use up a slice. Resolves to the number of pieces in each turn. */
@@ -45,9 +88,6 @@ async function piecesByTurn(text: string, isUpgraded = false): Promise<readonly 
   feed.close();
   return counts;
 }
-
-const head = "POST / HTTP/1.1\r\nHost: x\r\n";
-const chunkedHead = `${head}Transfer-Encoding: chunked\r\n\r\n`;
 
 test.each([" ", "\r\n"])("a chunk that is full of %j reaches the parser as one piece", async (padding) => {
   const data = padding.repeat(100_000);

@@ -1,28 +1,64 @@
 import { expect, test } from "vitest";
 import { TimeSlices } from "../../../src/runtime/http/time-slices.ts";
 
-test("connections share one slice in each turn of the event loop, and take turns", async () => {
+/** Returns connections whose pieces have 4 KiB and take 4 ms each. */
+function connections(waitingBytesMax?: number) {
   let nowMs = 0;
   const due: (() => void)[] = [];
-  const slices = new TimeSlices({ monotonicMs: () => nowMs }, { soon: (run) => void due.push(run) });
+  const slices = new TimeSlices({ monotonicMs: () => nowMs }, { soon: (run) => void due.push(run) }, waitingBytesMax);
   let parsed = "";
-  const send = (name: string, count: number): void => {
-    let left = count;
-    const feed = (): void => {
-      for (; left > 0 && slices.admits(feed); left--) {
-        parsed += name;
-        nowMs += 4;
-      }
+  const closed: string[] = [];
+  const send = (name: string, pieces: number): void => {
+    const input = {
+      keptBytes: pieces * 4096,
+      resume() {
+        for (; input.keptBytes > 0 && slices.admits(input); input.keptBytes -= 4096) {
+          parsed += name;
+          nowMs += 4;
+        }
+      },
+      close: () => void closed.push(name),
     };
-    feed();
+    input.resume();
   };
+  /** Resolves to the names of the pieces that were parsed in each turn since the last call. */
+  const turns = async (): Promise<readonly string[]> => {
+    while (due.length > 0) {
+      parsed += " ";
+      for (const run of due.splice(0)) run();
+      await Promise.resolve();
+    }
+    const all = parsed.trim().split(/ +/);
+    parsed = "";
+    return all;
+  };
+  return { send, turns, closed };
+}
+
+test("connections share one slice in each turn of the event loop, and take turns", async () => {
+  const { send, turns } = connections();
   send("a", 7);
   send("b", 4);
   send("c", 1);
-  while (due.length > 0) {
-    parsed += " ";
-    for (const run of due.splice(0)) run();
-    await Promise.resolve();
+  expect(await turns()).toEqual(["aaa", "aaa", "bbb", "cab"]);
+});
+
+test("input that has no room to wait is parsed at once, and the room is free again afterwards", async () => {
+  const { send, turns, closed } = connections(4 * 4096);
+  for (let round = 0; round < 3; round++) {
+    send("a", 7);
+    send("b", 4);
+    expect(await turns()).toEqual(["aaabbb", "aaa", "ba"]);
   }
-  expect(parsed.trim().split(/ +/)).toEqual(["aaa", "aaa", "bbb", "cab"]);
+  expect(closed).toEqual([]);
+});
+
+test("after 250 ms, long input without room loses its connection, whereas short input still waits", async () => {
+  const { send, turns, closed } = connections(4 * 4096);
+  send("a", 7);
+  send("b", 100);
+  send("c", 2);
+  send("d", 1);
+  expect(await turns()).toEqual([`aaa${"b".repeat(60)}`, "aaa", "da"]);
+  expect(closed).toEqual(["b", "c"]);
 });
