@@ -18,10 +18,17 @@ test.each(runtimesFor("bun"))(
       for (let id = 1; id <= 100; id++) await queryNumber(url, `SELECT n FROM t WHERE rowid = ${id}`);
     };
     const inlineReads = (): Promise<number> => metric(server, 'quolite_reads_total{thread="main"}');
+    const readerBytes = async (): Promise<number> => {
+      const response = await fetch(`${url}/status?key=memory.threads`);
+      const threads = (await response.json()) as { role: string; sqlite_bytes: number[] }[];
+      return Math.max(0, ...threads.filter(({ role }) => role === "reader").flatMap((thread) => thread.sqlite_bytes));
+    };
     await execute(url, [`CREATE TABLE t AS ${numbers} SELECT 0 AS n, randomblob(900) AS bytes FROM n`]);
     await useMainThread();
     // A cache grows only when its pages are read again.
     for (let scan = 0; scan < 4; scan++) expect(await sum()).toBe(100);
+    // An instance also has a stack of 16 MiB.
+    await expect.poll(readerBytes, { timeout: 10_000 }).toBeGreaterThan(65e6);
 
     // Measure from the peak, because memory can still rise after the last request.
     let peakBytes = 0;
@@ -31,6 +38,7 @@ test.each(runtimesFor("bun"))(
       return peakBytes - residentBytes;
     };
     await expect.poll(releasedBytes, { timeout: 120_000 }).toBeGreaterThan(45e6);
+    await expect.poll(readerBytes, { timeout: 120_000 }).toBeLessThan(30e6);
 
     const before = await inlineReads();
     await useMainThread();
