@@ -9,7 +9,6 @@ import {
 } from "../../core/ports/mod.ts";
 import { excessMax, HeartbeatApp } from "../../core/server/guard/mod.ts";
 import {
-  clock,
   createNetServer,
   createTcpServer,
   listen,
@@ -23,7 +22,7 @@ import {
 import { Http1Server } from "./http1-server.ts";
 import { Http2Server } from "./http2-server.ts";
 import type { HttpQuirks } from "./quirks.ts";
-import { TimeSlices } from "./time-slices.ts";
+import { sliceClock, TimeSlices } from "./time-slices.ts";
 
 /** How long a new HTTPS connection may stay silent. */
 const silenceMsMax = 10_000;
@@ -45,7 +44,7 @@ const listenForClients = (server: TcpServer, options: HttpServerOptions): Promis
   );
 
 async function servePlain(quirks: HttpQuirks, app: HttpApp, options: HttpServerOptions): Promise<HttpServer> {
-  const slices = new TimeSlices(clock, timers, options.unparsedBytesMax);
+  const slices = new TimeSlices(sliceClock, timers, options.unparsedBytesMax);
   let h2: Http2Server | undefined;
   const acceptHttp2 = (socket: TcpSocket): void => {
     h2 ??= new Http2Server(quirks, app, options, slices);
@@ -69,7 +68,7 @@ async function serveHttps(
   options: HttpServerOptions,
   { tls, refused }: HttpsOptions,
 ): Promise<HttpServer> {
-  const slices = new TimeSlices(clock, timers, options.unparsedBytesMax);
+  const slices = new TimeSlices(sliceClock, timers, options.unparsedBytesMax);
   const h1 = new Http1Server(quirks, app, options, slices, null);
   const h2 = new Http2Server(quirks, app, options, slices);
   const gate = new TlsGate(quirks, tls, ["h2", "http/1.1"], {

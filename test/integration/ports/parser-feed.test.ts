@@ -6,8 +6,8 @@ import type { HttpApp, HttpServerOptions } from "../../../src/core/ports/mod.ts"
 import { Http2Feed } from "../../../src/runtime/http/http2-feed.ts";
 import { createServeHttp } from "../../../src/runtime/http/mod.ts";
 import { ParserFeed } from "../../../src/runtime/http/parser-feed.ts";
-import { TimeSlices } from "../../../src/runtime/http/time-slices.ts";
-import { clock, type TcpSocket, timers } from "../../../src/runtime/shared/mod.ts";
+import { sliceClock, TimeSlices } from "../../../src/runtime/http/time-slices.ts";
+import { type TcpSocket, timers } from "../../../src/runtime/shared/mod.ts";
 import { exchange } from "../../support/raw-http.ts";
 
 const head = "POST / HTTP/1.1\r\nHost: x\r\n";
@@ -16,7 +16,12 @@ const chunkedHead = `${head}Transfer-Encoding: chunked\r\n\r\n`;
 test("closing a WebSocket with a backlog fails all unsent messages with one shared error object", async () => {
   const ignore = (): void => undefined;
   const stalled = { write: ignore, destroy: ignore } as unknown as TcpSocket;
-  const feed = new ParserFeed({ emit: ignore } as unknown as Server, stalled, new TimeSlices(clock, timers), ignore);
+  const feed = new ParserFeed(
+    { emit: ignore } as unknown as Server,
+    stalled,
+    new TimeSlices(sliceClock, timers),
+    ignore,
+  );
   feed.isUpgraded = true;
   const errors: unknown[] = [];
   feed.stream.cork();
@@ -29,7 +34,12 @@ test("closing a WebSocket with a backlog fails all unsent messages with one shar
 test("a WebSocket that is terminated for a piece keeps only that piece, without waiting for the socket's end", async () => {
   const ignore = (): void => undefined;
   const socket = { write: ignore, destroy: ignore } as unknown as TcpSocket;
-  const feed = new ParserFeed({ emit: ignore } as unknown as Server, socket, new TimeSlices(clock, timers), ignore);
+  const feed = new ParserFeed(
+    { emit: ignore } as unknown as Server,
+    socket,
+    new TimeSlices(sliceClock, timers),
+    ignore,
+  );
   feed.isUpgraded = true;
   const pieces: Buffer[] = [];
   feed.stream.on("data", (piece) => {
@@ -52,10 +62,8 @@ test.each([
 ])("%s input that can neither wait nor be parsed is dropped with its connection", async (_, feedOf) => {
   const socket = new PassThrough();
   let nowMs = 0;
-  const feed = feedOf(
-    socket as unknown as TcpSocket,
-    new TimeSlices({ monotonicMs: () => (nowMs += 1_000) }, timers, 0),
-  );
+  const later = (): number => (nowMs += 1_000);
+  const feed = feedOf(socket as unknown as TcpSocket, new TimeSlices({ monotonicMs: later, cpuMs: later }, timers, 0));
   feed.stream.resume();
   await new Promise(setImmediate);
   const bytes = Buffer.from(`${head}a:${" ".repeat(100_000)}`);
@@ -70,7 +78,7 @@ async function piecesByTurn(text: string, isUpgraded = false): Promise<readonly 
   const socket = { write: ignore, destroy: ignore } as unknown as TcpSocket;
   let pieces = 0;
   const server = createServer((request) => feed.began(request.resume()));
-  const slices = new TimeSlices({ monotonicMs: () => pieces * 1_000 }, timers);
+  const slices = new TimeSlices({ ...sliceClock, monotonicMs: () => pieces * 1_000 }, timers);
   const feed: ParserFeed = new ParserFeed(
     isUpgraded ? ({ emit: ignore } as unknown as Server) : server,
     socket,
