@@ -1,6 +1,5 @@
 /** The copies that a node saves before it gives up its data, and what an erasure does to them. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { join, relative } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
@@ -31,12 +30,17 @@ async function startSite() {
   };
   let replica = await fleet.node("till", member);
   const path = (name: string): string => fleet.path(`till/${name}`);
-  const execute = async (name: string, sql: string): Promise<void> =>
-    expect(await (await administer(hub, `/db/execute?db=${name}`, sql)).text()).not.toContain("error");
-  const files = (): readonly string[] =>
-    readdirSync(path(""), { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => relative(path(""), join(entry.parentPath, entry.name)).replaceAll("\\", "/"));
+  const execute = async (name: string, sql: string): Promise<void> => {
+    // Bun's `Request` gives a string no Content-Type.
+    const response = await administer(hub, `/db/execute?db=${name}`, new Blob([sql], { type: "text/plain" }));
+    expect(await response.text()).not.toContain("error");
+  };
+  // Bun's recursive `readdirSync` fails at a link to itself.
+  const files = (dir = ""): readonly string[] =>
+    readdirSync(path(dir), { withFileTypes: true }).flatMap((entry) => {
+      if (entry.isDirectory()) return files(`${dir}${entry.name}/`);
+      return entry.isFile() ? [`${dir}${entry.name}`] : [];
+    });
   return {
     fleet,
     files,
