@@ -144,7 +144,7 @@ const refusals = [
 ];
 /** Errors of the log and the network, as text or in libSQL's JSON. They are definite unless they mention an unknown outcome. */
 const refusal =
-  /^(?:\{"message":")?(?:(?:entries of the leader can't be stored: )?(?:no room for the log|the disk is full|EIO): |dial tcp |read: connection |the connection was closed|no (?:sign of life|hello|answer)|the node is stopping)|i\/o timeout/;
+  /^(?:\{"message":")?(?:(?:entries of the leader can't be stored: )?(?:no room for the log|the disk is full|EIO): |dial tcp |read: connection |the connection was closed|no (?:sign of life|hello|answer)|its hello was lost|the node is stopping)|i\/o timeout/;
 const unknowns = [
   "it is unknown whether this transaction was committed",
   "queue wait timeout",
