@@ -16,6 +16,8 @@
  *   is parsed again, which our connections do at other times.
  * - `PRAGMA case_sensitive_like` is ignored while a statement is running, where SQLite would damage its built-in LIKE. `PlainConnection`
  *   leaves the PRAGMA out there too.
+ * - After a rollback over a failed ALTER TABLE and a write to an R-Tree, SQLite can fail to open a virtual table with `SQLITE_SCHEMA`.
+ *   `PlainConnection` then parses the schema again, and repeats the statement.
  * - ANALYZE raises `schema_version`.
  * - A transaction without the write lock can conflict, also with the sweeps of named databases.
  * - If such a transaction has changed no row, it commits nothing, so its skipped rows don't raise an AUTOINCREMENT counter.

@@ -58,7 +58,7 @@ export class PlainConnection implements Disposable {
     if (sql.startsWith("PRAGMA case_sensitive_like") && this.#hasRunningStatement)
       return { sql, columns: [], rows: [] };
     try {
-      return { sql, ...this.#answer(inPlainDialect(sql), values) };
+      return { sql, ...this.#answerWithValidSchema(inPlainDialect(sql), values) };
     } catch (error) {
       if (!(error instanceof sqlite.SQLite3Error)) throw error;
       // Until the next read, a failed ALTER TABLE leaves its schema parsed, and an R-Tree keeps its lock after a failed write or
@@ -120,6 +120,17 @@ export class PlainConnection implements Disposable {
     while (statement !== 0 && !capi.sqlite3_stmt_busy(statement))
       statement = capi.sqlite3_next_stmt(this.db, statement);
     return statement !== 0;
+  }
+
+  /** While an R-Tree's statement is running, a schema that was rolled back can stay, and no other virtual table can be opened. */
+  #answerWithValidSchema(sql: string, values: readonly SqlValue[]): Answer {
+    try {
+      return this.#answer(sql, values);
+    } catch (error) {
+      if (!(error instanceof sqlite.SQLite3Error) || error.resultCode !== capi.SQLITE_SCHEMA) throw error;
+      this.refresh();
+      return this.#answer(sql, values);
+    }
   }
 
   #answer(sql: string, values: readonly SqlValue[]): Answer {
