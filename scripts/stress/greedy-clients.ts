@@ -91,9 +91,9 @@ const plainRead = `POST /db/query HTTP/1.1\r\nHost: x\r\nContent-Type: applicati
 const oneByteChunks = `${"1\r\n \r\n".repeat(50_000)}0\r\n\r\n`;
 
 /** Sends the same request, or the beginning of one, through many connections, and waits. */
-async function stall(beginning: string): Promise<string> {
+async function stall(text: string): Promise<string> {
   const crowd = await Crowd.gather(server.port, 1_000);
-  const { statuses } = await crowd.ask(() => beginning, 1, 5_000, 1_000);
+  const { statuses } = await crowd.ask(() => text, 1, 5_000, 1_000);
   const { size } = crowd;
   crowd.leave();
   return `${size} of 1000 stayed, ${JSON.stringify(statuses)}`;
@@ -126,9 +126,10 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
     crowd.leave();
     return `${size} of 5000 stayed, ${JSON.stringify(statuses)}`;
   },
-  // The first two of these requests never end.
+  // Requests that never end.
   heads: () => stall(`POST /db/query HTTP/1.1\r\nHost: x\r\nX-Long: ${"x".repeat(60_000)}`),
   starts: () => stall(`POST /db/query HTTP/1.1\r\nHost: x\r\nContent-Length: 65000\r\n\r\n["${"x".repeat(60_000)}`),
+  // Complete requests that are costly to parse.
   chunks: () => stall(`POST /db/query HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${oneByteChunks}`),
   rows: () => clients(1, 1, () => post("/db/execute", sql(fill))),
   bodies: () => {

@@ -13,16 +13,18 @@ import { exchange } from "../../support/raw-http.ts";
 const head = "POST / HTTP/1.1\r\nHost: x\r\n";
 const chunkedHead = `${head}Transfer-Encoding: chunked\r\n\r\n`;
 
-test("closing a WebSocket with a backlog fails all unsent messages with one shared error object", async () => {
-  const ignore = (): void => undefined;
-  const stalled = { write: ignore, destroy: ignore } as unknown as TcpSocket;
-  const feed = new ParserFeed(
-    { emit: ignore } as unknown as Server,
-    stalled,
-    new TimeSlices(sliceClock, timers),
-    ignore,
-  );
+const ignore = (): void => undefined;
+/** A socket whose writes never finish, and which never reports its end. */
+const stalled = { write: ignore, destroy: ignore } as unknown as TcpSocket;
+
+function webSocketFeed(slices = new TimeSlices(sliceClock, timers)): ParserFeed {
+  const feed = new ParserFeed({ emit: ignore } as unknown as Server, stalled, slices, ignore);
   feed.isUpgraded = true;
+  return feed;
+}
+
+test("closing a WebSocket with a backlog fails all unsent messages with one shared error object", async () => {
+  const feed = webSocketFeed();
   const errors: unknown[] = [];
   feed.stream.cork();
   for (let count = 0; count < 50; count++) feed.stream.write("message", (error) => errors.push(error));
@@ -31,16 +33,8 @@ test("closing a WebSocket with a backlog fails all unsent messages with one shar
   expect([errors.length, new Set(errors).size]).toEqual([50, 1]);
 });
 
-test("a WebSocket that is terminated for a piece keeps only that piece, without waiting for the socket's end", async () => {
-  const ignore = (): void => undefined;
-  const socket = { write: ignore, destroy: ignore } as unknown as TcpSocket;
-  const feed = new ParserFeed(
-    { emit: ignore } as unknown as Server,
-    socket,
-    new TimeSlices(sliceClock, timers),
-    ignore,
-  );
-  feed.isUpgraded = true;
+test("a terminated WebSocket's unparsed input is freed at once, and the piece that it got stays intact", async () => {
+  const feed = webSocketFeed();
   const pieces: Buffer[] = [];
   feed.stream.on("data", (piece) => {
     pieces.push(piece);
@@ -54,10 +48,7 @@ test("a WebSocket that is terminated for a piece keeps only that piece, without 
 });
 
 test.each([
-  [
-    "HTTP/1.1",
-    (socket: TcpSocket, slices: TimeSlices) => new ParserFeed(createServer(), socket, slices, () => undefined),
-  ],
+  ["HTTP/1.1", (socket: TcpSocket, slices: TimeSlices) => new ParserFeed(createServer(), socket, slices, ignore)],
   ["HTTP/2", (socket: TcpSocket, slices: TimeSlices) => new Http2Feed({}, socket, slices)],
 ])("%s input that can neither wait nor be parsed is dropped with its connection", async (_, feedOf) => {
   const socket = new PassThrough();
@@ -74,18 +65,10 @@ test.each([
 
 /** Feeds bytes at once to a parser whose pieces each use up a slice. Resolves to the number of pieces in each turn. */
 async function piecesByTurn(text: string, isUpgraded = false): Promise<readonly number[]> {
-  const ignore = (): void => undefined;
-  const socket = { write: ignore, destroy: ignore } as unknown as TcpSocket;
   let pieces = 0;
   const server = createServer((request) => feed.began(request.resume()));
   const slices = new TimeSlices({ ...sliceClock, monotonicMs: () => pieces * 1_000 }, timers);
-  const feed: ParserFeed = new ParserFeed(
-    isUpgraded ? ({ emit: ignore } as unknown as Server) : server,
-    socket,
-    slices,
-    ignore,
-  );
-  feed.isUpgraded = isUpgraded;
+  const feed: ParserFeed = isUpgraded ? webSocketFeed(slices) : new ParserFeed(server, stalled, slices, ignore);
   feed.stream.on("data", () => pieces++);
   feed.add(Buffer.from(text));
   const counts: number[] = [];
