@@ -108,6 +108,8 @@ export class HranaSession<Pages> {
   #pause: Pause | null = null;
   /** True if temporary objects may keep the session alive after the current request. */
   #mayRest = false;
+  /** True if the current request closes the stream. That ends the session even if SQLite has no memory for the ROLLBACK. */
+  #isClosing = false;
   readonly #isInline: boolean;
   /** The record, and the number of its statements, after the last complete request. */
   #settled: { readonly record: TransactionRecord | null; readonly length: number } = { record: null, length: 0 };
@@ -199,6 +201,7 @@ export class HranaSession<Pages> {
       }
       this.#texts = texts;
       this.#mayRest = !isClosed;
+      this.#isClosing = isClosed;
       this.#steps = new HranaScript(scope, parsed.value, options).run();
     }
     this.#context.setLimit(limit);
@@ -277,7 +280,7 @@ export class HranaSession<Pages> {
     const scope = this.#scope;
     this.#context.setLimit(null);
     this.#context.output.shrink();
-    const isOpen = this.isInTransaction;
+    const isOpen = this.isInTransaction && !this.#isClosing;
     if (this.#isInline && isOpen && !this.#settle()) return stopped;
     this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
     this.#steps = null;

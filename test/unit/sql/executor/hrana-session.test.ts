@@ -1,12 +1,13 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
-import { encodeContinuation } from "../../../../src/core/base/mod.ts";
+import { expect, test, vi } from "vitest";
+import { encodeContinuation, failed } from "../../../../src/core/base/mod.ts";
 import { HranaSession, RunContext, type SessionStep } from "../../../../src/core/sql/executor/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import {
   type BodyFormat,
   leftOpenError,
   plainOptions,
+  type RunLimit,
   type StatementEndpoint,
 } from "../../../../src/core/sql/results/mod.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
@@ -16,7 +17,6 @@ import { startSqlite, TestClock, TestDatabase } from "./database.ts";
 const sqlite = await startSqlite();
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-const unlimited = { stopReason: () => null };
 
 function open(): TestDatabase {
   const database = new TestDatabase(sqlite, true);
@@ -50,11 +50,18 @@ class Client {
   restingBaton: string | null = null;
   isResting = false;
   waitMsMax: number | undefined;
+  limit: RunLimit = { stopReason: () => null };
 
   send(statements: readonly string[], args: readonly object[] = []): string {
     const steps = statements.map((sql) => ({ stmt: { sql, args } }));
     const body = encoder.encode(JSON.stringify({ requests: [{ type: "batch", batch: { steps } }] }));
     return this.#run("request", "pipeline", body);
+  }
+
+  /** Closes the stream while SQLite has no memory for any statement of our own. */
+  closeStreamWithoutMemory(): string {
+    vi.spyOn(this.#context.connection, "run").mockReturnValue(failed({ code: 7, message: "out of memory" }));
+    return this.#run("request", "pipeline", encoder.encode('{"requests":[{"type":"close"}]}'));
   }
 
   /** Sends a request of rqlite's API. */
@@ -68,7 +75,7 @@ class Client {
     const open = { baton: "next", nextBaton: "another" };
     const batons = restingBaton === null ? open : { ...open, restingBaton };
     const request = { endpoint, format, body, options: plainOptions, commitsOnce, mayMove, ...batons };
-    let step: SessionStep = this.#session.begin(request, this.hasLock, unlimited);
+    let step: SessionStep = this.#session.begin(request, this.hasLock, this.limit);
     // The session releases the lock when a transaction ends, and acquires it again for the next one.
     while (step.type === "commit" || step.type === "snapshot" || (step.type === "lock" && this.hasLock)) {
       if (step.type === "commit" && step.body !== null) this.#pages.publish();
@@ -317,6 +324,18 @@ test("a COMMIT that violates a deferred foreign key fails, and the transaction s
   client.send(["INSERT INTO foo(id) VALUES (7)"]);
   expect(client.send(["COMMIT"])).toContain('"step_errors":[null]');
   expect(database.query(["SELECT foo FROM bar"])).toContain("[[7]]");
+});
+
+test("closing the stream of a lost transaction ends its session, even without memory for the ROLLBACK", () => {
+  const client = new Client(open());
+  client.send(["BEGIN IMMEDIATE"]);
+  client.limit = { stopReason: () => "timeout" };
+  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n";
+  expect(client.send([`INSERT INTO foo(name) ${endless}`])).toContain("TRANSACTION_TIMEOUT");
+  expect(client.isOpen).toBe(true);
+  client.limit = { stopReason: () => null };
+  expect(client.closeStreamWithoutMemory()).toContain('"baton":null');
+  expect(client.isOpen).toBe(false);
 });
 
 test("a transaction that begins after a COMMIT in the same request gets a new baton", () => {
