@@ -1,6 +1,6 @@
 // Web workers, because Deno's `node:worker_threads` loses the class of a thread's error, and has no `exit` event in 2.5.
 // Contract: "an uncaught error ends a worker thread, and is reported once", "a worker thread that exits by itself is reported once".
-import type { WorkerMain } from "../../core/ports/mod.ts";
+import type { WorkerMain, WorkerScope } from "../../core/ports/mod.ts";
 import { Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 
 /** The last message of a thread that calls `process.exit`. Deno has no event for that, nor for a terminated thread. */
@@ -11,6 +11,9 @@ export function threadsOf(source: URL | string): StartThread {
   const url = moduleUrlOf(source);
   return (events) => {
     const worker = new Worker(url, { type: "module" });
+    // A terminated thread would still handle all its queued messages, and write to a data directory that is no longer locked.
+    const terminatedCell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    worker.postMessage(terminatedCell);
     worker.onmessage = ({ data: message }) => (message === endedMessage ? events.ended() : events.message(message));
     worker.onerror = (event) => {
       event.preventDefault();
@@ -20,6 +23,7 @@ export function threadsOf(source: URL | string): StartThread {
     return {
       post: (message, transfer) => worker.postMessage(message, [...transfer]),
       terminate() {
+        Atomics.store(terminatedCell, 0, 1);
         worker.terminate();
         queueMicrotask(events.ended);
       },
@@ -27,9 +31,22 @@ export function threadsOf(source: URL | string): StartThread {
   };
 }
 
+/** Returns a scope whose receiver gets no more messages once the cell is set. */
+function untilTerminated(scope: WorkerScope, terminatedCell: Int32Array): WorkerScope {
+  const onMessage: WorkerScope["onMessage"] = (receive) =>
+    scope.onMessage((message) => {
+      if (Atomics.load(terminatedCell, 0) === 0) receive(message);
+    });
+  return { ...scope, onMessage };
+}
+
 /** Runs a worker inside a thread that `threadsOf` started. */
 export function runInScope(worker: WorkerMain): void {
-  const inbox = new Inbox(worker, (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] }));
+  const post: WorkerScope["post"] = (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] });
   self.addEventListener("unload", () => self.postMessage(endedMessage));
-  self.onmessage = ({ data: message }) => inbox.deliver(message);
+  self.onmessage = ({ data: terminatedCell }) => {
+    const run: WorkerMain["run"] = (scope) => worker.run(untilTerminated(scope, terminatedCell));
+    const inbox = new Inbox({ prepare: () => worker.prepare(), run }, post);
+    self.onmessage = ({ data: message }) => inbox.deliver(message);
+  };
 }

@@ -13,6 +13,7 @@ export type EchoCommand =
   | { readonly type: "echo"; readonly value: unknown }
   | { readonly type: "give-back"; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: "add"; readonly count: number }
+  | { readonly type: "spin-until"; readonly cell: Int32Array }
   | { readonly type: "throw" | "throw-later" | "reject" | "exit" | "spin" };
 
 /** The program of the contract test's threads. Its data and each message say what to do. */
@@ -49,6 +50,10 @@ export function echo(scope: WorkerScope): void {
         return;
       case "reject":
         Promise.reject(new RangeError("rejected in a thread"));
+        return;
+      case "spin-until":
+        scope.post({ type: "spinning" });
+        while (Atomics.load(order.cell, 0) === 0);
         return;
       case "spin":
         scope.post({ type: "spinning" });

@@ -157,6 +157,21 @@ export function workersCases(workers: Workers): Cases {
       assert.deepEqual(thread.exits, [null]);
       assert.deepEqual(thread.output, [started, { type: "spinning" }]);
     },
+    "a terminated worker thread drops its queued messages, also those from before it had a receiver": async () => {
+      for (const start of [{}, { delayMs: 50 }]) {
+        const counter = new SharedArrayBuffer(4);
+        const cell = new Int32Array(new SharedArrayBuffer(4));
+        const thread = new Thread(workers, { name: "one", counter, ...start });
+        thread.post({ type: "spin-until", cell });
+        thread.post({ type: "add", count: 1 });
+        await thread.messages(2);
+        thread.terminate();
+        await thread.exit();
+        Atomics.store(cell, 0, 1);
+        await later(200);
+        assert.equal(Atomics.load(new Int32Array(counter), 0), 0);
+      }
+    },
     "starting a worker thread with data that can't be cloned reports an error": async () => {
       const missing = createMissing(workers);
       assert.notEqual(await missing, null);
