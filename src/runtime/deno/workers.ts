@@ -1,5 +1,6 @@
 // Web workers, because Deno's `node:worker_threads` loses the class of a thread's error, and has no `exit` event in 2.5.
-// Contract: "an uncaught error ends a worker thread, and is reported once", "a worker thread that exits by itself is reported once".
+// Contract: "an uncaught error ends a worker thread, and is reported once", "a worker thread that exits by itself is reported once",
+// "a terminated worker thread handles no queued message after its exit is reported".
 import type { WorkerMain, WorkerScope } from "../../core/ports/mod.ts";
 import { Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 
@@ -40,7 +41,7 @@ function untilTerminated(scope: WorkerScope, terminatedCell: Int32Array): Worker
   return { ...scope, onMessage };
 }
 
-/** Runs a worker inside a thread that `threadsOf` started. */
+/** Runs a worker inside a thread that `threadsOf` started. Its first message is the cell that is set on termination. */
 export function runInScope(worker: WorkerMain): void {
   const post: WorkerScope["post"] = (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] });
   self.addEventListener("unload", () => self.postMessage(endedMessage));

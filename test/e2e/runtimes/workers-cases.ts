@@ -157,7 +157,7 @@ export function workersCases(workers: Workers): Cases {
       assert.deepEqual(thread.exits, [null]);
       assert.deepEqual(thread.output, [started, { type: "spinning" }]);
     },
-    "a terminated worker thread drops its queued messages, also those from before it had a receiver": async () => {
+    "a terminated worker thread handles no queued message after its exit is reported": async () => {
       for (const start of [{}, { delayMs: 50 }]) {
         const counter = new SharedArrayBuffer(4);
         const cell = new Int32Array(new SharedArrayBuffer(4));
