@@ -82,7 +82,7 @@ async function deliveryOf(index: number): Promise<number> {
 async function writeSteadily() {
   const { cpuMs } = hub.server.usage();
   const writes = [];
-  for (const endMs = performance.now() + phaseMs; performance.now() < endMs; )
+  for (const endMs = performance.now() + phaseMs; performance.now() < endMs;)
     writes.push((await Promise.all([write(), pause(50 + 100 * Math.random())]))[0]);
   const usage = hub.server.usage();
   const medianMs = median(writes.map(({ tookMs }) => tookMs));

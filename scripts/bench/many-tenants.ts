@@ -79,7 +79,7 @@ try {
   );
   await measure("list", node, async () => {
     let count = 0;
-    for (let after = ""; after !== null; ) {
+    for (let after = ""; after !== null;) {
       const page = JSON.parse(await ask(node, "GET", `/databases?after=${after}`));
       [count, after] = [count + page.databases.length, page.next];
     }

@@ -391,7 +391,7 @@ export class Disasters {
   }
 
   async #waitFor(isSo: () => boolean, msMax: number, stepMs = 50): Promise<void> {
-    for (const endMs = this.#sim.nowMs + msMax; !isSo() && this.#sim.nowMs < endMs; ) await this.#sim.sleep(stepMs);
+    for (const endMs = this.#sim.nowMs + msMax; !isSo() && this.#sim.nowMs < endMs;) await this.#sim.sleep(stepMs);
   }
 
   #pause(msMax: number): Promise<void> {

@@ -81,7 +81,7 @@ class Inode {
         this.#resize(position);
         continue;
       }
-      for (let at = position; at < position + bytes.length; ) {
+      for (let at = position; at < position + bytes.length;) {
         const next = Math.min(position + bytes.length, (Math.floor(at / sectorBytes) + 1) * sectorBytes);
         if (fate > 0.7 || random() < 0.5) this.#put(bytes.subarray(at - position, next - position), at);
         at = next;

@@ -35,7 +35,7 @@ export class SimulatedCompression implements Compression {
     await delay(this.#timers, bytes.length / bytesPerMs);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     const blocks: Uint8Array[] = [];
-    for (let at = 2; at + 4 <= bytes.length; ) {
+    for (let at = 2; at + 4 <= bytes.length;) {
       const block = new Uint8Array(view.getUint16(at));
       const end = at + 4 + view.getUint16(at + 2);
       if (!unpackBlock(bytes.subarray(at + 4, end), block)) return null;

@@ -35,7 +35,7 @@ export class SmallDisk {
   fill(): void {
     const file = openSync(this.#ballast, "a");
     try {
-      for (let bytes = chunk.length; bytes >= blockBytes; ) {
+      for (let bytes = chunk.length; bytes >= blockBytes;) {
         try {
           writeSync(file, chunk, 0, bytes);
         } catch (error) {

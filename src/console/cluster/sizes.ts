@@ -37,7 +37,7 @@ export async function measureDatabases(show: (sizes: Sizes) => void, signal: Abo
   let largest: readonly Size[] = [];
   let count = 0;
   let totalBytes = 0;
-  for (let after: string | null = ""; after !== null; ) {
+  for (let after: string | null = ""; after !== null;) {
     const page: ListPage = await sendWithRetries(`databases?limit=${pageLength}&after=${after}`, { signal });
     after = page.next;
     largest = largestOf([...largest, ...page.databases]);

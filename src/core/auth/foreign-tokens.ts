@@ -90,7 +90,7 @@ export class ForeignTokens {
 
   /** Returns the issuer's keys if one of them has signed the token. Fetches them again if it may be a new one. */
   async #keysThatVerify(token: string, kid: unknown): Promise<readonly IssuerKey[] | TokenRejection | Unchecked> {
-    for (let isDecided = false; ; ) {
+    for (let isDecided = false; ;) {
       const keys = this.#keys.current;
       const candidates = keys.filter((key) => kid === undefined || key.kid === kid);
       if (await isSignedBy(token, candidates)) return keys;

@@ -35,8 +35,7 @@ export class ConfigurationError extends Error {
 
 /** The result of an operation whose failure is expected. Exceptions are reserved for broken invariants and runtime errors. */
 export type Outcome<T, E = string> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: E };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: E };
 
 export const done = <T>(value: T): { readonly ok: true; readonly value: T } => ({ ok: true, value });
 export const failed = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });

@@ -32,7 +32,7 @@ async function historyStart(
 ): Promise<StreamStart> {
   let found = start;
   let workBytes = 0;
-  for (let place: RowPosition = start.place; place.index < through && !caller.isClosed(); ) {
+  for (let place: RowPosition = start.place; place.index < through && !caller.isClosed();) {
     const read = await rowChanges.read(place);
     if (read.type === "end") break;
     // The name may have passed to another database in the missing entries.

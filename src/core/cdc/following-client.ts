@@ -113,7 +113,7 @@ export class FollowingClient implements EventSource {
     if (this.#isReading) return;
     this.#isReading = true;
     try {
-      for (let isNewest = false; !isNewest && this.#ready === null && !this.#isClosed; ) {
+      for (let isNewest = false; !isNewest && this.#ready === null && !this.#isClosed;) {
         this.#isStale = false;
         const from = this.#place;
         const batch = await this.#feed.read(from, this.#form);

@@ -134,7 +134,7 @@ export class Webhook {
   /** Waits until changes are recorded, and returns the entry after which to resume, or null if the signal aborts. */
   async #begin(signal: AbortSignal): Promise<LogIndex | null> {
     const { settings } = this.#node;
-    for (let told = ""; !signal.aborted; ) {
+    for (let told = ""; !signal.aborted;) {
       const capture = (await this.#node.confirmLeadership()) ? await settings.keepCapturing() : told;
       if (typeof capture !== "string") return settings.current.webhook?.through ?? capture.since;
       if (capture !== told) this.#say(`changes can't be sent yet: ${capture}`);
@@ -146,7 +146,7 @@ export class Webhook {
   }
 
   async #send(batches: WebhookBatches, going: AbortSignal, signal: AbortSignal): Promise<void> {
-    for (let isDone = true; isDone; ) {
+    for (let isDone = true; isDone;) {
       const batch = await batches.next(going);
       if (batch === null) return;
       this.#counters.batcher_writes++;

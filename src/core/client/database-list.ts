@@ -60,7 +60,7 @@ export class DatabaseList implements Databases {
 
   async *list({ prefix = "" }: Parameters<Databases["list"]>[0] = {}): AsyncGenerator<DatabaseInfo, void> {
     if (prefix !== "") checkedName(prefix);
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const page: readonly DatabaseInfo[] = await this.#read({ prefix, after, limit: pageLength });
       after = page[pageLength - 1]?.name;
       yield* page;

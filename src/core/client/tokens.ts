@@ -39,7 +39,7 @@ export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, da
     create: (name: string, options: TokenOptions) =>
       ask<TokenInfo & { secret: string }>({ type: "create", name, body: { ...options, db: options?.db ?? database } }),
     async *list({ db = database } = {}) {
-      for (let after: string | null = ""; after !== null; ) {
+      for (let after: string | null = ""; after !== null;) {
         const page: { tokens: TokenInfo[]; next: string | null } = await ask({ type: "list", db, after });
         yield* page.tokens;
         after = page.next;

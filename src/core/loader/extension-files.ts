@@ -32,7 +32,7 @@ function untar(packed: Uint8Array): ReadonlyMap<string, Uint8Array> {
   if (sizeBytes > unpackedBytesMax) throw new TypeError("the tar.gz file's content is too big");
   const bytes = gunzipSync(packed);
   const files = new Map<string, Uint8Array>();
-  for (let at = 0; at + tar.block <= bytes.length; ) {
+  for (let at = 0; at + tar.block <= bytes.length;) {
     const header = bytes.subarray(at, at + tar.block);
     const [name = ""] = decoder.decode(header.subarray(0, tar.name)).split("\0");
     if (name === "") break;

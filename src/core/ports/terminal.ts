@@ -29,9 +29,7 @@ interface WindowSize {
 
 /** `interrupted`: the user has pressed Ctrl-C, and wants to begin anew. */
 export type TerminalInput =
-  | { readonly type: "line"; readonly text: string }
-  | { readonly type: "end" }
-  | { readonly type: "interrupted" };
+  { readonly type: "line"; readonly text: string } | { readonly type: "end" } | { readonly type: "interrupted" };
 
 /** Suggestions for the end of a line. */
 export interface Completed {

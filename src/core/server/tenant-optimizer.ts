@@ -56,7 +56,7 @@ export async function optimizeTenants(
 
 async function largeDatabases(node: OptimizedNode): Promise<readonly string[]> {
   const names: string[] = [];
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page = await node.databasesAfter(after);
     for (const { name, bytes } of page) if (bytes >= optimizedBytesMin) names.push(name);
     after = page.at(-1)?.name;

@@ -18,7 +18,7 @@ export class ChunkedFraming {
   /** Consumes the next piece of the body, and returns its end: after `pieceChunksMax` chunks, with the body, or with `bytes`. */
   pieceEnd(bytes: Uint8Array, from: number): number {
     let at = from;
-    for (let chunks = 0; at < bytes.length && chunks < pieceChunksMax; ) {
+    for (let chunks = 0; at < bytes.length && chunks < pieceChunksMax;) {
       if (this.#position === "data") {
         const length = Math.min(this.#sizeBytes, bytes.length - at);
         at += length;

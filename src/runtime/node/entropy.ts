@@ -23,7 +23,7 @@ function draw(): Uint8Array<ArrayBuffer> {
 
 export const entropy: Entropy = {
   fill(into) {
-    for (let at = 0; at < into.length; ) {
+    for (let at = 0; at < into.length;) {
       if (spare.length === 0) spare = draw();
       const part = spare.subarray(0, into.length - at);
       into.set(part, at);

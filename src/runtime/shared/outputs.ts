@@ -101,7 +101,7 @@ class DirectOutput implements Output {
   }
 
   append(bytes: Uint8Array): void {
-    for (let count = 0; count < bytes.length; ) {
+    for (let count = 0; count < bytes.length;) {
       const more = unless(["EAGAIN"], () => fs.writeSync(this.#descriptor, bytes.subarray(count)));
       if (more === null) sleep(1);
       else count += more;

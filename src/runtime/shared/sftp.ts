@@ -190,7 +190,7 @@ class Session implements SftpSession {
     const buffer = bufferOf(into);
     const readPacket = async (from: number): Promise<number> => {
       const end = Math.min(from + packetBytes, buffer.length);
-      for (let at = from; at < end; ) {
+      for (let at = from; at < end;) {
         const count = await this.#request<number>((done) =>
           this.#files.read(handle, buffer, at, end - at, position + at, done),
         );

@@ -40,7 +40,7 @@ test("a client that knows only the leader's URL survives its death without error
     if (event.type !== "position") for (const { after } of event.events) followed.push(after.n);
   }
   expect(followed).toEqual(stored);
-  for (let last = 0; last < stored.length; ) {
+  for (let last = 0; last < stored.length;) {
     const [{ n }] = (await counts.next()).value;
     expect(n).toBeGreaterThan(last);
     last = n;

@@ -172,7 +172,7 @@ test("when all disks fill up, the cluster rejects growth but accepts deletes and
     (await ask(leader, "/db/execute", { method: "POST", headers: jsonBody, body: JSON.stringify([sql]) })).text;
   await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY, data BLOB)");
   const insert = "INSERT INTO foo(data) VALUES(randomblob(1000000))";
-  for (let refusals = 0; refusals < 4; ) {
+  for (let refusals = 0; refusals < 4;) {
     const isRefused = (await send(insert)).includes("the disk is full: the database can't grow");
     refusals = isRefused ? refusals + 1 : 0;
     if (isRefused) await new Promise((resolve) => setTimeout(resolve, 1_000));

@@ -33,7 +33,7 @@ async function assertProtected(pods: readonly Pod[]): Promise<void> {
 
 /** Repeats a check until it holds. Throws its last error after a minute, with the output of the containers. */
 async function eventually(pods: readonly Pod[], check: () => Promise<unknown>): Promise<void> {
-  for (const endMs = performance.now() + 60_000; ; ) {
+  for (const endMs = performance.now() + 60_000; ;) {
     try {
       await check();
       return;

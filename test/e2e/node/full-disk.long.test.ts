@@ -20,7 +20,7 @@ async function countOf(node: ServerProcess): Promise<number> {
 
 /** Adds rows until the node refuses them for three seconds, during which it reclaims space. Returns the refusal. */
 async function fill(node: Pick<ServerProcess, "url">): Promise<string> {
-  for (let refusals = 0; ; ) {
+  for (let refusals = 0; ;) {
     const answer = await write(node, insert);
     if (answer.startsWith(done)) refusals = 0;
     else if (++refusals > 3) return answer;

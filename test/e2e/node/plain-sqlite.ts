@@ -11,7 +11,7 @@ const timeTypes = new Set(["date", "datetime", "timestamp"]);
 /** Decodes bytes as Go does: each byte that is not part of valid UTF-8 becomes U+FFFD. */
 function decodeBytes(bytes: Uint8Array): string {
   let text = "";
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const lead = bytes[at] ?? 0;
     const length = lead < 0x80 ? 1 : lead < 0xc2 ? 0 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : lead < 0xf5 ? 4 : 0;
     try {

@@ -50,7 +50,7 @@ export class BusyClients {
     for (;;) {
       const connection = new RawConnection(this.#port);
       if (!(await connection.opened)) return;
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         const nth = (this.#answers[client] ?? 0) + 1;
         const request = this.#requestOf(client, nth);
         const hasStalledSinceLast = hasStalled;

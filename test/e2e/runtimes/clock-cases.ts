@@ -50,7 +50,7 @@ export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly 
   "sockets are served between the slices of long work": async () => {
     const echoes = await echoesDuring(async () => {
       for (let slice = 0; slice < 40; slice++) {
-        for (const endMs = clock.monotonicMs() + 8; clock.monotonicMs() < endMs; );
+        for (const endMs = clock.monotonicMs() + 8; clock.monotonicMs() < endMs;);
         await yieldToEvents(timers);
       }
     });

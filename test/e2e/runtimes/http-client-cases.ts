@@ -163,7 +163,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
           async () => {
             const body = new Source(64 * mebibyte, mebibyte);
             const sent = arrival(`${url}/held`, { method: "PUT", body });
-            for (let seenBytes = 0; seenBytes === 0 || seenBytes < body.madeBytes; ) {
+            for (let seenBytes = 0; seenBytes === 0 || seenBytes < body.madeBytes;) {
               seenBytes = body.madeBytes;
               await later(200);
             }

@@ -83,7 +83,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
   const stats = async (): Promise<Stats> => JSON.parse((await ask(port, "/stats")).body.toString());
   /** Waits until the counters satisfy the condition, and returns them. */
   const until = async (satisfied: (now: Stats) => boolean): Promise<Stats> => {
-    for (const endMs = performance.now() + 60_000; ; ) {
+    for (const endMs = performance.now() + 60_000; ;) {
       const now = await stats();
       if (satisfied(now) || performance.now() > endMs) return now;
       await later(10);
@@ -373,7 +373,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     connection.socket.pause();
     // The buffers between both sides fill first. After that, nothing is produced while nothing is read.
     let madeBytes = 0;
-    for (let isStill = false; !isStill && madeBytes < 128 * mebibyte; ) {
+    for (let isStill = false; !isStill && madeBytes < 128 * mebibyte;) {
       const now = await stats();
       await later(100);
       madeBytes = now.madeBytes - before.madeBytes;

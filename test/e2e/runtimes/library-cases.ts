@@ -417,7 +417,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, tempDir: string): 
       await db.query("SELECT 1");
       const echoes = await echoesDuring(async () => {
         for (let slice = 0; slice < 40; slice++)
-          for (const endMs = performance.now() + 10; performance.now() < endMs; ) await db.query("SELECT 1");
+          for (const endMs = performance.now() + 10; performance.now() < endMs;) await db.query("SELECT 1");
       });
       assert.ok(echoes > 4, `${echoes} echoes`);
     }),

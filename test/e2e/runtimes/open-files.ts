@@ -19,7 +19,7 @@ function openFiles(tempDir: string): readonly string[] {
 /** Returns the open files once their number is the same for a while: Deno closes those of an ended thread a moment later. */
 export async function remainingFiles(tempDir: string): Promise<readonly string[]> {
   let files = openFiles(tempDir);
-  for (let equalLooks = 0; equalLooks < 5; ) {
+  for (let equalLooks = 0; equalLooks < 5;) {
     await new Promise((resolve) => setTimeout(resolve, 100));
     const now = openFiles(tempDir);
     equalLooks = now.length === files.length ? equalLooks + 1 : 0;

@@ -109,7 +109,7 @@ class Search {
   /** Uses all operations that don't change the value at once. */
   #takeReads(value: number): readonly number[] {
     const reads: number[] = [];
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       more = false;
       for (const at of this.#candidates()) {
         const operation = this.#ordered[at];

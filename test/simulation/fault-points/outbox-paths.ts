@@ -47,7 +47,7 @@ const outbox =
     const answers: OutboxAnswer[] = [];
     await client.joinNeighbors();
     // A device goes on from the mark for as long as that advances.
-    for (let after = 0; after < writes.length; ) {
+    for (let after = 0; after < writes.length;) {
       const rest = writes.slice(after).map(({ sqls }) => bodies[format](sqls));
       const answer = await device.send({ format, after, isLastTry }, rest, signal);
       if (answer !== null) answers.push(answer);

@@ -219,7 +219,7 @@ export async function runSeries(seed: number, trace: Trace, { words, pointsEach 
   const step = pointsEach === null ? 1 : Math.ceil(series.fault.usualPoints / pointsEach);
   const coverage = new Coverage();
   let n = new Rng(seed, "first point").within(1, step);
-  for (let operations = 0; ; ) {
+  for (let operations = 0; ;) {
     const sim = new Simulation(seed, trace);
     const run = new SeriesRun(sim, series, n, step);
     const report = await reportOf(sim, run);

@@ -21,7 +21,7 @@ function lastingStream(world: World, database: string) {
 /** Cuts the statements into requests at random places, so that BEGIN and COMMIT get all kinds of neighbours. */
 async function sendInPieces(world: World, stream: LibsqlStream, expected: readonly Expected[], rng: Rng) {
   const lengthMax = rng.pick([1, 3, 6]);
-  for (const rest = [...expected]; rest.length > 0; ) {
+  for (const rest = [...expected]; rest.length > 0;) {
     const piece = rest.splice(0, rng.within(1, lengthMax));
     world.compare(await stream.run(rng, sqlsOf(piece)), piece);
   }

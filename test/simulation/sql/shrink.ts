@@ -8,7 +8,7 @@ async function shortened<T>(
 ): Promise<readonly T[]> {
   let kept = items;
   for (let length = Math.ceil(items.length / 2); length >= 1; length = length === 1 ? 0 : Math.ceil(length / 2)) {
-    for (let at = 0; at < kept.length; ) {
+    for (let at = 0; at < kept.length;) {
       const rest = kept.toSpliced(at, length);
       if (await fails(rest)) kept = rest;
       else at += length;

@@ -125,7 +125,7 @@ export class OpenTransaction {
     const { rng, context } = this.#client;
     const { mode, steps, stopsAtError, isCalm } = this.#script;
     const results: Result[] = [];
-    for (let step = steps.next(); !step.done; ) {
+    for (let step = steps.next(); !step.done;) {
       const result = await this.#execute(step.value);
       if ("outcome" in result) return result;
       results.push(result);

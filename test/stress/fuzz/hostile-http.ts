@@ -122,7 +122,7 @@ const oddHeaders = [
 /** Encodes a body in chunks, some of which have a wrong length. */
 function chunked(rng: Rng, body: Uint8Array): Uint8Array {
   const parts: Uint8Array[] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const part = body.subarray(at, at + 1 + rng.below(rng.pick([2, 100, 70_000])));
     at += part.length;
     const odd = rng.below(60) === 0 ? rng.pick(["-1", "0x5", "fffffffffffffffff", "", " 5", "5 ", "1_0"]) : null;

@@ -29,7 +29,7 @@ async function converse(port: number, input: Uint8Array): Promise<Buffer> {
     bytes = bytes.subarray(at + pauseBytes.length);
   }
   connection.send(bytes);
-  for (let heard = -1; heard !== connection.receivedBytes; ) {
+  for (let heard = -1; heard !== connection.receivedBytes;) {
     heard = connection.receivedBytes;
     await Promise.race([connection.closed, pause(silenceMs)]);
   }

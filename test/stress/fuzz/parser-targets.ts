@@ -313,7 +313,7 @@ const rowFiles: FuzzTarget = {
     return maybeMutated(rng, joinBytes(Array.from({ length: 1 + rng.below(8) }, (_, nth) => piece(nth + 1))));
   },
   judge(input) {
-    for (let at = 0; at < input.length; ) {
+    for (let at = 0; at < input.length;) {
       const piece = decodePiece(input, at, hasher);
       if (piece === null) break;
       if (piece.timeMs !== piece.index || piece.changes.some((byte) => byte !== piece.index))

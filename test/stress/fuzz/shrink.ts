@@ -12,7 +12,7 @@ export async function shrink(
   let tries = 0;
   const endMs = performance.now() + budgetMs;
   for (let size = Math.ceil(input.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let at = 0; at < smallest.length; ) {
+    for (let at = 0; at < smallest.length;) {
       if (tries++ >= triesMax || performance.now() > endMs) return smallest;
       const less = new Uint8Array(Buffer.concat([smallest.subarray(0, at), smallest.subarray(at + size)]));
       if (await stillFails(less)) smallest = less;

@@ -189,7 +189,7 @@ export class TableWriter {
     const parts = Math.max(2, Math.min(partsMax, Math.floor(this.#requestBytesMax / (start.length + 200))));
     const step = Math.ceil((last - first + 1) / parts);
     for (const { name, span } of tables) {
-      for (let from = span[0]; from <= Math.min(last, span[1]); ) {
+      for (let from = span[0]; from <= Math.min(last, span[1]);) {
         const to = Math.min(last, span[1], from < first ? first - 1 : from + step - 1);
         this.#requests.add(`${start} ${name} WHERE line BETWEEN ${from} AND ${to} ORDER BY line`, [from, to]);
         if (this.#requests.hasQuota) this.#requests.add(`DELETE FROM ${name} WHERE line <= ${to}`);

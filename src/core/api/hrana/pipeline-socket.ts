@@ -87,7 +87,7 @@ export class PipelineSocket implements WebSocketListener {
   }
 
   #requests(message: Bytes): void {
-    for (let at = 0; at < message.length && !this.#isClosed; ) {
+    for (let at = 0; at < message.length && !this.#isClosed;) {
       const start = message.indexOf(0x0a, at) + 1;
       const found = start === 0 ? -1 : message.indexOf(0x0a, start);
       const end = found < 0 ? message.length : found;

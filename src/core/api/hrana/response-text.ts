@@ -28,7 +28,7 @@ export async function bufferResponse(
   const reader = body.getReader();
   const chunks: Uint8Array[] = [];
   try {
-    for (let leftBytes = bytesMax; ; ) {
+    for (let leftBytes = bytesMax; ;) {
       const { done, value } = await reader.read();
       if (done) return joinBytes(chunks);
       chunks.push(value);

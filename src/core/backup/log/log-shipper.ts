@@ -189,7 +189,7 @@ export class LogShipper {
 
   async #run(): Promise<void> {
     const { clock, timers } = this.#ports;
-    for (let pauseMs = 0, isLast = false; ; ) {
+    for (let pauseMs = 0, isLast = false; ;) {
       await delay(timers, pauseMs, isLast ? this.#closing.signal : this.#finishing.signal);
       isLast = this.#finishing.signal.aborted;
       const beganMs = clock.monotonicMs();

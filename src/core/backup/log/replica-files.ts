@@ -35,7 +35,7 @@ export function newestOf(files: readonly ReplicaFile[], level: number | null = n
  */
 export function chainOf(files: readonly ReplicaFile[], after: number, through: number): readonly ReplicaFile[] | null {
   const chain: ReplicaFile[] = [];
-  for (let reached: number = after; reached < through; ) {
+  for (let reached: number = after; reached < through;) {
     let next: ReplicaFile | null = null;
     for (const file of files)
       if (file.first <= reached + 1 && file.last <= through && file.last > (next?.last ?? reached)) next = file;

@@ -317,7 +317,7 @@ export class BackupReplica {
   }
 
   async #pagesOf({ key, sizeBytes }: ReplicaFile, signal: AbortSignal): Promise<Uint32Array> {
-    for (let tailBytes = tailBytesMin; ; ) {
+    for (let tailBytes = tailBytesMin; ;) {
       const tail = await this.#read(key, Math.max(0, sizeBytes - tailBytes), sizeBytes, signal);
       if (tail === null) throw new Error(`${key} has been removed`);
       const index = checked(key, readPageIndex(tail));

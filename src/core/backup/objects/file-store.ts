@@ -149,7 +149,7 @@ async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal)
   };
   if (isBytes(body)) await write(body);
   else
-    for (const reader = body.getReader(); ; ) {
+    for (const reader = body.getReader(); ;) {
       try {
         signal.throwIfAborted();
         const { done, value } = await reader.read();

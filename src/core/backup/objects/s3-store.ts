@@ -179,7 +179,7 @@ export class S3Store implements ObjectStore {
   async *#list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
     const common = { "list-type": "2", delimiter: "/", "encoding-type": "url", prefix };
     let place: Readonly<Record<string, string>> = after === null ? {} : { "start-after": after };
-    for (let lastKey = after ?? ""; ; ) {
+    for (let lastKey = after ?? ""; ;) {
       const { text } = await this.#send({ method: "GET", key: "", query: { ...common, ...place } }, signal);
       if (!/ListBucket|IsTruncated|<Contents/.test(text))
         throw new Error(`expected a list of ${this.#options.bucket}/${prefix}, found other data: check the endpoint`);

@@ -93,7 +93,7 @@ export class S3Uploader {
     try {
       const list: string[] = [];
       let sizeBytes = 0;
-      for (let part: Part | null = { bytes: first, isLast: false }; part !== null; ) {
+      for (let part: Part | null = { bytes: first, isLast: false }; part !== null;) {
         list.push(await this.#putPart(key, uploadId, list.length + 1, part.bytes, sendsChecksums, signal));
         sizeBytes += part.bytes.length;
         part = part.isLast ? null : await next();

@@ -38,7 +38,7 @@ export class SftpStore implements ObjectStore {
     try {
       if (this.#scratch.isSearchDue(dir))
         await this.#connection.run(signal, (session) => this.#removeAbandoned(session, dir));
-      for (let position = 0; ; ) {
+      for (let position = 0; ;) {
         const part = await parts.next();
         const upload = { scratch, path, position, options };
         const result = await this.#connection.run(signal, (session) => putPart(session, part, upload));

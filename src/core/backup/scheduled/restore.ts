@@ -156,7 +156,7 @@ export class Restore {
     const file = this.#file;
     if (file === null) return false;
     this.#file = null;
-    for (let followedMs = 0; !signal.aborted; ) {
+    for (let followedMs = 0; !signal.aborted;) {
       if (this.#node.isLeader() && this.#node.isEmpty()) return this.#load(file);
       if (this.#node.hasLeader()) followedMs += pollMs;
       if (!this.#node.isEmpty() || followedMs > this.#followMsMax) {

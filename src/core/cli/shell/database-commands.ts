@@ -36,7 +36,7 @@ export const databases: Command = {
   sentence: "List the named databases with their sizes",
   async run(session, prefix) {
     const lines: string[] = [];
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const path: string = `databases?prefix=${encodeURIComponent(prefix)}&after=${after}`;
       const { status, line, text } = await session.ask({ method: "GET", path });
       if (status !== 200)

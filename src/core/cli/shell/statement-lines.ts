@@ -197,7 +197,7 @@ export function withLineFeeds(text: string): string {
 export function* splitScript(script: string): Generator<string, undefined> {
   const lines = script.split(/\r?\n/);
   let style: ScriptStyle = "unknown";
-  for (let first = 0; first < lines.length; ) {
+  for (let first = 0; first < lines.length;) {
     const statement: StatementLines = new StatementLines(style);
     for (let at = first; at < lines.length && statement.progress !== "ended"; at++) statement.take(lines[at] ?? "");
     first += statement.lines.length;

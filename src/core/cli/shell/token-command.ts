@@ -46,7 +46,7 @@ function tablesOf(text: string): unknown {
 
 async function list(session: Session, db: string): Promise<void> {
   let text = "";
-  for (let after: string | null = ""; after !== null; ) {
+  for (let after: string | null = ""; after !== null;) {
     const path = `tokens?${new URLSearchParams({ after, ...(db !== "" && { db }) })}`;
     const page: { tokens: TokenInfo[]; next: string | null } = await ask(session, { method: "GET", path });
     text += page.tokens.map(lineOf).join("");

@@ -18,9 +18,7 @@ export interface CallOptions {
 
 /** The values of a statement, optionally followed by `CallOptions`. */
 export type CallParameters =
-  | SqlParameters
-  | readonly [...SqlInput[], CallOptions]
-  | readonly [Readonly<Record<string, SqlInput>>, CallOptions];
+  SqlParameters | readonly [...SqlInput[], CallOptions] | readonly [Readonly<Record<string, SqlInput>>, CallOptions];
 
 /** A row, keyed by column name. */
 export type Row = Record<string, SqlValue>;

@@ -37,8 +37,7 @@ export interface EncodedStatement {
 
 /** A request on a Hrana stream. */
 export type StreamRequest =
-  | { readonly type: "execute"; readonly stmt: EncodedStatement }
-  | { readonly type: "sequence"; readonly sql: string };
+  { readonly type: "execute"; readonly stmt: EncodedStatement } | { readonly type: "sequence"; readonly sql: string };
 
 /** Statements that run one after another, each if its condition holds. */
 interface HranaBatch {

@@ -56,7 +56,7 @@ async function readHead(
 /** Returns whether a probe's heartbeats arrive before the rest. An older node sends none, and a proxy may hold them back. */
 export async function hasHeartbeats({ body }: Response): Promise<boolean> {
   const reader = body?.getReader();
-  for (let beats = 0; beats < probeBeats; ) {
+  for (let beats = 0; beats < probeBeats;) {
     const bytes: Uint8Array | undefined = (await reader?.read())?.value;
     if (bytes === undefined || bytes.some(isData)) return false;
     beats += bytes.length;

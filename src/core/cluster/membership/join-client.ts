@@ -49,9 +49,7 @@ export interface FormationPorts {
 
 /** Outcome of a join attempt. `failed` is permanent. */
 type JoinOutcome =
-  | { readonly type: "joined" }
-  | { readonly type: "not-joined" }
-  | { readonly type: "failed"; readonly reason: string };
+  { readonly type: "joined" } | { readonly type: "not-joined" } | { readonly type: "failed"; readonly reason: string };
 
 /** The latest of `count` rejected connections in a row. Until a monotonic time, calls get its result without another dial. */
 interface Rejection {

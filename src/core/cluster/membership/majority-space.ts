@@ -50,7 +50,7 @@ export class MajoritySpace {
     if (this.#isRunning) return;
     this.#isRunning = true;
     // An idle cluster doesn't poll, unless the limit is near: a refused write should see freed space when it is retried.
-    for (let askedAt: LogIndex | null = null; this.#followers.length > 0; ) {
+    for (let askedAt: LogIndex | null = null; this.#followers.length > 0;) {
       const { commitIndex } = this.#host.node;
       if (commitIndex !== askedAt || this.#bytesMax !== noLimit) this.#limit(await this.#ask());
       askedAt = commitIndex;

@@ -22,7 +22,7 @@ export class RowBlock {
 
   /** Validates a block received from a peer. Returns null if it is corrupt. */
   static received(after: RowPosition, end: RowPosition, bytes: Uint8Array, hasher: Hasher): RowBlock | null {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const piece = decodePiece(bytes, at, hasher);
       if (piece === null) return null;
       at = piece.end;

@@ -73,7 +73,7 @@ export class RowFeed implements RowChanges {
   }
 
   async read(after: RowPosition): Promise<RowRead> {
-    for (let position = after; ; ) {
+    for (let position = after; ;) {
       const newest = this.#host.newest();
       if (position.index >= newest) return { type: "end", index: newest };
       const recent = this.#readRecent(position);
@@ -231,7 +231,7 @@ export class RowFeed implements RowChanges {
     if (own instanceof RowBlock) return own;
     let oldest = own.after;
     const since = this.#host.settings().capture?.since ?? own.after;
-    for (let rounds = 0; position.index >= since && rounds < roundsMax; ) {
+    for (let rounds = 0; position.index >= since && rounds < roundsMax;) {
       const found = await this.#withReadSlot(() => this.#askMembers(position));
       if (found instanceof RowBlock) return found;
       oldest = logIndex(Math.min(oldest, found.oldest));

@@ -34,8 +34,7 @@ export interface IndexedConfiguration {
  * vote. It can't change the data directory, because that would be a removal plus an addition. Removing an unknown member has no effect.
  */
 export type ConfigurationChange =
-  | { readonly type: "put"; readonly member: Member }
-  | { readonly type: "remove"; readonly id: NodeId };
+  { readonly type: "put"; readonly member: Member } | { readonly type: "remove"; readonly id: NodeId };
 
 const byId = (left: Member, right: Member): number => (left.id < right.id ? -1 : left.id > right.id ? 1 : 0);
 

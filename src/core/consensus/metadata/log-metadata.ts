@@ -289,7 +289,7 @@ export class LogMetadata {
     const bytes = this.#sizes.take(first, entriesMax, bytesMax);
     const configurations: IndexedConfiguration[] = [];
     const last = logIndex(first + bytes.length - 1);
-    for (let at = last; at >= first; ) {
+    for (let at = last; at >= first;) {
       const indexed = this.#configurations.at(at);
       if (indexed.index < first) break;
       configurations.unshift(indexed);

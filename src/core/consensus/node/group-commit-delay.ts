@@ -39,7 +39,7 @@ export class GroupCommitDelay {
   /** Records completed requests, which belong to the oldest groups in flight. */
   requestsAnswered(requests: number, nowMs: number): void {
     this.#expected += requests;
-    for (let left = requests; left > 0; ) {
+    for (let left = requests; left > 0;) {
       const group = this.#sent.shift();
       if (group === undefined) break;
       left -= group.requests;

@@ -25,9 +25,7 @@ export type RefusalReason =
   | "stopping";
 
 export type CheckpointResult =
-  | { readonly type: "taken" }
-  | { readonly type: "nothing-new" }
-  | { readonly type: "failed"; readonly reason: string };
+  { readonly type: "taken" } | { readonly type: "nothing-new" } | { readonly type: "failed"; readonly reason: string };
 
 /** Reasons why the outcome of a write is unknown. `shutdown`: this node has stopped waiting for it. */
 export type LossReason = "leadership-lost" | "shutdown";

@@ -86,8 +86,7 @@ export type StatementsValue =
 
 /** Row changes that a node has. `pieces`: all of them up to `end`. `later`: only those after entry `after`. */
 type RowsValue =
-  | { readonly type: "pieces"; readonly end: RowPosition }
-  | { readonly type: "later"; readonly after: LogIndex };
+  { readonly type: "pieces"; readonly end: RowPosition } | { readonly type: "later"; readonly after: LogIndex };
 
 /** One node's part of a request to `/activity` or `/statements`. A null `db` stands for all databases. */
 export type WorkloadQuestion =
@@ -277,11 +276,4 @@ export type CallError =
 
 /** The calls that forward a client's statements. */
 export type StatementsCallName =
-  | "statements"
-  | "pipeline"
-  | "databases"
-  | "once"
-  | "import"
-  | "restricted"
-  | "queued"
-  | "outbox";
+  "statements" | "pipeline" | "databases" | "once" | "import" | "restricted" | "queued" | "outbox";

@@ -130,7 +130,7 @@ export class NamedDatabases {
   /** Releases a database's free pages in small steps, between which others can write and checkpoints make room for the log. */
   async #release(name: string, call: ServiceCall, caller: Caller): Promise<Reply> {
     const { closing } = this.#context;
-    for (let after = 0, waitedMs = 0; !caller.isClosed() && !closing.aborted; ) {
+    for (let after = 0, waitedMs = 0; !caller.isClosed() && !closing.aborted;) {
       const body = new TextEncoder().encode(JSON.stringify({ type: "release", name, after }));
       const reply = await this.#service.submit({ ...call, body }, caller);
       if (reply.type === "text" && reply.status === 400)

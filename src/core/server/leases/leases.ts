@@ -53,7 +53,7 @@ export class Leases {
     const { clock } = this.#ports;
     const deadlineMs = clock.monotonicMs() + request.waitMs;
     let reply = await this.#grant(request.terms, call, caller);
-    for (let tries = 1; reply.type === "taken"; ) {
+    for (let tries = 1; reply.type === "taken";) {
       const leftMs = Math.ceil(deadlineMs - clock.monotonicMs());
       if (leftMs <= 0 || caller.isClosed(true)) break;
       if (this.#stopping.aborted) return unavailable("this node is stopping");

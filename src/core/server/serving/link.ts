@@ -190,7 +190,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     const { items, bytes } = batch as Batch;
     let position = 0;
     const next = (): unknown => items[position++];
-    for (let at = 0; position < items.length; ) {
+    for (let at = 0; position < items.length;) {
       const message = this.#nextMessage(next);
       const value = "value" in message ? message.value : undefined;
       if (typeof value?.body === "number") {

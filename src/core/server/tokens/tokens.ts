@@ -271,7 +271,7 @@ export class Tokens {
     if (second === undefined) return true;
     const prefix = key.fingerprint;
     const sql = "SELECT * FROM sqlite_tokens WHERE name > ? AND seal NOT GLOB ? ORDER BY name LIMIT ?";
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const rows: Outcome<readonly TokenRow[], OwnFailure> = await this.#read(
         [sql, after, `${prefix}*`, sealsPerWrite],
         "linearizable",

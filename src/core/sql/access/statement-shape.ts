@@ -32,7 +32,7 @@ export function shapeOf(sql: Uint8Array): StatementShape {
   const found = new Set<string | null>();
   let replaces = false;
   let listsTableAsColumn = false;
-  for (let previous: string | null = null; !words.isAtEnd; ) {
+  for (let previous: string | null = null; !words.isAtEnd;) {
     const word = nextWord(words);
     if (word === "into") {
       replaces ||= previous === "replace";

@@ -80,7 +80,7 @@ export abstract class PageFile implements VfsFile {
     if (isWholePage && this.#readDirectly(pgno, into, length)) return ResultCode.ok;
     const readable = Math.max(0, Math.min(length, pageCount * pageSize - offset));
     const page = this.#buffer();
-    for (let done = 0; done < readable; ) {
+    for (let done = 0; done < readable;) {
       const at = (offset + done) % pageSize;
       const part = Math.min(readable - done, pageSize - at);
       this.#readPage((offset + done - at) / pageSize + 1, page);

@@ -93,7 +93,7 @@ export class ScratchFile implements VfsFile {
 
   read(into: number, length: number, offset: number, bytes: Uint8Array = this.#heap.bytes): number {
     const readable = Math.max(0, Math.min(length, this.#sizeBytes - offset));
-    for (let done = 0; done < readable; ) {
+    for (let done = 0; done < readable;) {
       const at = (offset + done) % chunkBytes;
       const part = Math.min(readable - done, chunkBytes - at);
       const chunk = this.#chunks[(offset + done - at) / chunkBytes];
@@ -118,7 +118,7 @@ export class ScratchFile implements VfsFile {
       if (chunk === null) return ResultCode.full;
       this.#chunks.push(chunk);
     }
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const at = (offset + done) % chunkBytes;
       const part = Math.min(length - done, chunkBytes - at);
       const chunk = this.#chunks[(offset + done - at) / chunkBytes];
@@ -187,7 +187,7 @@ export function playBack(journal: ScratchFile, store: WritablePageStore): void {
   const bytes = new Uint8Array(recordBytes);
   const fields = new DataView(bytes.buffer);
   let pageCount = store.pageCount;
-  for (let at = 0; at + journalHeaderBytes <= journal.sizeBytes(); ) {
+  for (let at = 0; at + journalHeaderBytes <= journal.sizeBytes();) {
     journal.read(0, journalHeaderBytes, at, bytes);
     // SQLite completes a header before it writes any of the following pages to the database.
     if (fields.getUint32(0) !== journalMagic) break;

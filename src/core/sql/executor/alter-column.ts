@@ -61,7 +61,7 @@ function placeOf(sql: Uint8Array, column: number): readonly [body: number, start
 
 /** Reads one token, or brackets with their contents. Returns the position behind it. */
 function skipItem(sql: Uint8Array, words: WordReader): number {
-  for (let depth = 0; ; ) {
+  for (let depth = 0; ;) {
     depth += Number(sql[words.at] === open) - Number(sql[words.at] === close);
     const end = words.skip();
     if (depth <= 0 || words.isAtEnd) return end;
@@ -73,7 +73,7 @@ function clausesOf(definition: string, keyword: "as" | "check" | "collate"): str
   const sql = encoder.encode(definition);
   const words = new WordReader(sql);
   const clauses: string[] = [];
-  for (words.skip(); !words.isAtEnd; )
+  for (words.skip(); !words.isAtEnd;)
     if (!words.take(keyword)) skipItem(sql, words);
     else clauses.push(decoder.decode(sql.subarray(words.at, skipItem(sql, words))));
   return clauses;

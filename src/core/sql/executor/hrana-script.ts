@@ -225,7 +225,7 @@ export class HranaScript implements ResultSink {
   *#sequence(sql: Uint8Array): Steps<StatementError | null> {
     const scope = this.#scope;
     let error: StatementError | null = null;
-    for (let from = 0; error === null && !isBlankFrom(sql, from); ) {
+    for (let from = 0; error === null && !isBlankFrom(sql, from);) {
       const barred = scope.enter(sql, from) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
       if (barred !== null) return barred;
       const verb = readTransactionVerb(sql, from);

@@ -40,7 +40,7 @@ export function prepareInLibsqlDialect(
   if (change === null) {
     const { offset = from, message } = prepared.error;
     let followsRandom = false;
-    for (const words = new WordReader(sql, from); words.at < offset && !words.isAtEnd; ) {
+    for (const words = new WordReader(sql, from); words.at < offset && !words.isAtEnd;) {
       followsRandom = words.take("random");
       if (!followsRandom) words.skip();
     }

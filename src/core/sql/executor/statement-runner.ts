@@ -372,7 +372,7 @@ function onlyReads(connection: SqlConnection, { statements, hrana }: ParsedBody)
 }
 
 function textOnlyReads(connection: SqlConnection, sql: Uint8Array, isHrana: boolean): boolean {
-  for (let from = 0; from < sql.length; ) {
+  for (let from = 0; from < sql.length;) {
     const verb = isHrana ? readTransactionVerb(sql, from) : null;
     if (verb !== null) {
       from = verb.end;

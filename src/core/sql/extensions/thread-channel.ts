@@ -47,7 +47,7 @@ export class ThreadChannel {
 
   /** Sends a message. The other thread's last message must have been received. */
   send(message: Uint8Array): void {
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const part = message.subarray(from, from + partBytesMax);
       from += part.length;
       this.#part.set(part);

@@ -18,8 +18,7 @@ export interface ListedDatabase {
 
 /** A range of the catalog. Its strings must be empty or have passed `databaseNameError`, because they are pasted into SQL. */
 export type ListRange =
-  | { readonly name: string }
-  | { readonly prefix: string; readonly after: string; readonly limit: number };
+  { readonly name: string } | { readonly prefix: string; readonly after: string; readonly limit: number };
 
 /** Returns the query on the default database that lists a range of the catalog, ordered by name. */
 export function listQuery(range: ListRange): string {

@@ -170,7 +170,7 @@ export class JsonScanner {
     let isEscaped = false;
     const runBytes = bytes.length < wordsTextBytesMin ? bytes.length : shortRunBytes;
     let wordsFrom = this.at + runBytes;
-    for (let { at } = this; ; ) {
+    for (let { at } = this; ;) {
       const byte = bytes[at] ?? 0;
       if (isPlain[byte] === 1) at = at < wordsFrom ? at + 1 : this.#skipPlainWords(at + 1);
       else if (byte === quote) {

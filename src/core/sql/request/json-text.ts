@@ -48,7 +48,7 @@ export function escapeLength(bytes: Uint8Array, at: number): 0 | 2 | 6 {
 /** Decodes valid escapes in place, which never makes the string longer. Returns the new length. Lone surrogates become U+FFFD. */
 export function decodeEscapes(bytes: Uint8Array): number {
   let length = 0;
-  for (let at = 0, end = bytes.length; at < end; ) {
+  for (let at = 0, end = bytes.length; at < end;) {
     const shortEnd = Math.min(end, at + shortRunBytes);
     while (at < shortEnd && bytes[at] !== 0x5c) bytes[length++] = bytes[at++] ?? 0;
     if (at === shortEnd) {

@@ -56,7 +56,7 @@ function repeatsEnd(pieces: Pieces, from: number, end: number): number {
 /** Keeps only the first item of `IN (?, ?)` and of `VALUES (?, ?), (?, ?)`. */
 export function collapseLists(pieces: Pieces): Pieces {
   const kept: Piece[] = [];
-  for (let at = 0; at < pieces.length; ) {
+  for (let at = 0; at < pieces.length;) {
     const before = pieces[at - 1]?.word;
     const isFirst = before === "values" || (before === "(" && pieces[at - 2]?.word === "in");
     const isRow = isFirst && pieces[at]?.word === "(";

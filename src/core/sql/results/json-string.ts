@@ -29,7 +29,7 @@ const replacement = new TextEncoder().encode("\\ufffd");
  */
 export function writeJsonString(output: ByteOutput, text: Uint8Array, start = 0, end = text.length): boolean {
   output.byte(0x22);
-  for (let from = start; from < end; ) {
+  for (let from = start; from < end;) {
     const to = Math.min(end, from + pieceBytes);
     if (!output.tryReserve((to - from + 4) * growthMax)) return false;
     from = writePiece(output, text, from, to, end);

@@ -96,7 +96,7 @@ function firstWrongByte(text: Uint8Array): number {
   const aligned = -text.byteOffset & 3;
   const words =
     end < wordsBytesMin ? noWords : new Uint32Array(text.buffer, text.byteOffset + aligned, (end - aligned) >> 2);
-  for (let at = 0; at < end; ) {
+  for (let at = 0; at < end;) {
     if (((at - aligned) & 3) === 0 && at >= aligned) {
       let word = (at - aligned) >> 2;
       while (word < words.length && ((words[word] ?? 0) & 0x80808080) === 0) word++;

@@ -95,7 +95,7 @@ export class InternalSql {
 
   #runText(sql: string): Outcome<null, SqlError> {
     const bytes = encoder.encode(sql);
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const prepared = this.#prepare(bytes, from, "likely");
       if (!prepared.ok) return prepared;
       const { statement, tail } = prepared.value;

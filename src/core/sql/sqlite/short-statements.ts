@@ -90,7 +90,7 @@ export function isShortRead(sql: Uint8Array, from: number): boolean {
   if (sql.length - from > textBytesMax) return false;
   const words = new WordReader(sql, from);
   if (!words.take("select")) return false;
-  for (let place: "columns" | "tables" | "rest" = "columns"; !words.isAtEnd; ) {
+  for (let place: "columns" | "tables" | "rest" = "columns"; !words.isAtEnd;) {
     if (place === "columns" && words.take("from")) place = "tables";
     else if (words.takeOneOf(subqueries) !== null || words.take("values")) return false;
     else if (place === "tables" && words.takeOneOf(afterTables) !== null) place = "rest";

@@ -56,7 +56,7 @@ function limitOf(count: number): (distance: number) => number {
   const least = new Float64Array(count).fill(Number.POSITIVE_INFINITY);
   return (distance) => {
     let at = 0;
-    for (let end = count; at < end; )
+    for (let end = count; at < end;)
       if ((least[(at + end) >> 1] ?? 0) <= distance) at = ((at + end) >> 1) + 1;
       else end = (at + end) >> 1;
     if (at < count) least.copyWithin(at + 1, at)[at] = distance;

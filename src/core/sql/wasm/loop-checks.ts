@@ -155,7 +155,7 @@ function withoutMatchRecursion(module: WasmModule): WasmModule {
   const callAdded = (place: number): Code => indexed(call, first + functions.length + place);
   const level = (prologue: Code, recursion: Code): Code => {
     const [copy, reader] = [[...bytes.subarray(0, code), ...prologue], new WasmReader(bytes)];
-    for (reader.at = code; !reader.isAtEnd; ) {
+    for (reader.at = code; !reader.isAtEnd;) {
       const [at, instruction] = [reader.at, skipInstruction(reader)];
       const isRecursion = instruction === call && reader.numberAt(at + 1) === index;
       copy.push(...(isRecursion ? recursion : bytes.subarray(at, reader.at)));

@@ -83,7 +83,7 @@ export function readFunction({ bytes, type }: RawFunction): FunctionBody {
   /** The open blocks, with null for those that are not loops. */
   const blocks: (Loop | null)[] = [];
   let leaf: Loop | null = null;
-  for (let previous = 0; !reader.isAtEnd; ) {
+  for (let previous = 0; !reader.isAtEnd;) {
     const { at } = reader;
     const instruction = skipInstruction(reader);
     const isCall = instruction >= Instruction.call && instruction <= Instruction.callLast;
@@ -118,7 +118,7 @@ export class WasmModule {
 
   constructor(bytes: Uint8Array) {
     const reader = new WasmReader(bytes);
-    for (reader.at = header.length; !reader.isAtEnd; ) {
+    for (reader.at = header.length; !reader.isAtEnd;) {
       const id = reader.byte();
       // The section of globals may be missing. It belongs before the exports, which every module here has.
       if (id === Section.exports && !this.#sections.some(([known]) => known === Section.globals))

@@ -78,7 +78,7 @@ function isOrIgnore(sql: Uint8Array): boolean {
 function readList(words: WordReader): (readonly [start: number, end: number])[] | null {
   if (!words.takeSign("(")) return null;
   const items: [number, number][] = [];
-  for (let depth = 1, start = words.at; !words.isAtEnd; ) {
+  for (let depth = 1, start = words.at; !words.isAtEnd;) {
     const end = words.at;
     if (words.takeSign("(")) depth++;
     else if (words.takeSign(")")) {

@@ -77,7 +77,7 @@ function selectedNames(sql: Uint8Array): readonly SelectedName[] {
   const names: SelectedName[] = [];
   const outer: boolean[] = [];
   let isResult = false;
-  for (const words = new WordReader(sql); !words.isAtEnd && names.length <= namesMax; ) {
+  for (const words = new WordReader(sql); !words.isAtEnd && names.length <= namesMax;) {
     if (words.take("select")) isResult = true;
     else if (words.take("distinct")) words.take("from");
     else if (words.takeOneOf(afterResults) !== null) isResult = false;

@@ -79,7 +79,7 @@ class Reader {
 
   /** Moves behind the next of these words that is outside of brackets, and returns it, or "" if there is none. */
   seek(...words: readonly string[]): string {
-    for (let depth = 0; this.#at < this.#tokens.length; ) {
+    for (let depth = 0; this.#at < this.#tokens.length;) {
       const word = this.peek();
       this.#at++;
       if (depth <= 0 && words.includes(word)) return word;

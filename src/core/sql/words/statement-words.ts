@@ -119,7 +119,7 @@ export function insertsRows(sql: Uint8Array): boolean {
 /** Reads the verb of a statement that reads or changes rows. Behind a WITH it follows a closing bracket. */
 function rowVerb(words: WordReader): (typeof rowVerbs)[number] | null {
   if (!words.take("with")) return words.takeOneOf(rowVerbs);
-  for (let depth = 0; !words.isAtEnd; ) {
+  for (let depth = 0; !words.isAtEnd;) {
     if (words.takeSign("(")) depth++;
     else if (!words.takeSign(")")) words.skip();
     else if (--depth === 0) {

@@ -51,7 +51,7 @@ function endOf(sql: string, start: number, type: Token["type"]): number {
 
 /** Returns the offset of the first token at or after `from`, or the text's length. A byte order mark in front of a token is white space. */
 function startOf(sql: string, from: number, withComments = false): number {
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const code = codeAt(sql, at);
     if (isSpace(code) || code === 0xfeff) at++;
     else if (withComments || (code !== 0x2d && code !== 0x2f) || typeAt(sql, at) !== "comment") return at;

@@ -95,7 +95,7 @@ export class IndexedLiterals {
     if (this.#leftBytes < 0) return;
     const sql = new TextDecoder("latin1").decode(createIndex);
     const keep = (text = ""): unknown => this.#texts.add(text).add(String(Number(text)));
-    for (const words = new WordReader(createIndex); !words.isAtEnd; ) {
+    for (const words = new WordReader(createIndex); !words.isAtEnd;) {
       numberPattern.lastIndex = words.at;
       if (isAmong(".0123456789", createIndex[words.at])) keep(numberPattern.exec(sql)?.[0].replaceAll("_", ""));
       if (isAmong(`'"`, createIndex[words.at])) keep(words.name() ?? "");

@@ -241,7 +241,7 @@ function* dropDatabases(sqlite: Sqlite, file: FileHandle, names: readonly string
     commit({ type: "drop", name });
     yield;
   }
-  for (let hasWork = true; hasWork; ) {
+  for (let hasWork = true; hasWork;) {
     const { needsSweep, needsErasure = false } = commit({ type: "sweep", isAnnounced: true });
     hasWork = needsSweep || needsErasure;
     yield;

@@ -33,8 +33,7 @@ export interface FetchFacts {
 }
 
 export type FetchPlan =
-  | { readonly type: "image" | "store" | "count" }
-  | { readonly type: "refuse"; readonly neededBytes: number };
+  { readonly type: "image" | "store" | "count" } | { readonly type: "refuse"; readonly neededBytes: number };
 
 /** Only another attempt shows whether a disk that has refused a write takes it now. The pause before it doubles. */
 const refusalPauseMs = { first: 1_000, max: 600_000 };

@@ -64,7 +64,7 @@ export class ImageDraft implements Draft {
 
   /** Coalesces consecutive pages into one write. */
   put({ pageSize, pgnos, pages }: PageChunk): void {
-    for (let from = 0; from < pgnos.length; ) {
+    for (let from = 0; from < pgnos.length;) {
       let until = from + 1;
       while (until < pgnos.length && pgnos[until] === (pgnos[until - 1] ?? 0) + 1) until++;
       this.#writer.writeAt(pages.subarray(from * pageSize, until * pageSize), ((pgnos[from] ?? 1) - 1) * pageSize);

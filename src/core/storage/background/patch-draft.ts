@@ -105,7 +105,7 @@ export class PatchDraft implements Draft {
       bytes.set(pages.subarray(nth * pageSize, (nth + 1) * pageSize), nth * slotBytes + slotHeaderBytes);
     }
     const slots = pgnos.map((pgno) => this.#slots[pgno - 1] ?? 0);
-    for (let from = 0; from < slots.length; ) {
+    for (let from = 0; from < slots.length;) {
       let until = from + 1;
       while (slots[until] === (slots[until - 1] ?? 0) + 1) until++;
       const run = bytes.subarray(from * slotBytes, until * slotBytes);

@@ -156,7 +156,7 @@ export class PageFinder {
     if (this.#record.length < length) this.#record = new Uint8Array(length);
     this.#record.set(local);
     let pgno = first;
-    for (let done = local.length; done < length; ) {
+    for (let done = local.length; done < length;) {
       if (!this.#exists(pgno)) return null;
       this.#store.readPage(pgno, this.#overflow);
       this.overflowPgnos.push(pgno);

@@ -129,7 +129,7 @@ export class PageRoles {
     const read: [pgno: number, trunk: Trunk][] = [];
     this.#trunks = new Map();
     pages.readPages(1, page);
-    for (let pgno = firstTrunkIn(page); this.#isLinkable(pgno) && !this.#trunks.has(pgno); ) {
+    for (let pgno = firstTrunkIn(page); this.#isLinkable(pgno) && !this.#trunks.has(pgno);) {
       let trunk = this.#isDue[pgno] === 1 ? undefined : outdated.get(pgno);
       if (trunk === undefined) {
         pages.readPages(pgno, page);

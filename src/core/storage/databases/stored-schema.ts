@@ -102,7 +102,7 @@ export class StoredSchema implements Placement {
       return whole.length === bytes.length ? whole.slice(from, to) : decoder.decode(bytes.subarray(from, to));
     };
     const rows: StatisticsRow[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at = fields.read(bytes, at, statisticsColumnCount);
       const table = textOf(0);
       const index = textOf(1);

@@ -79,7 +79,7 @@ export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | nul
 
 /** Does a bounded amount of garbage collection in the open transaction. For `onlyFrees`, see `DatabaseCommand`. */
 export function sweep(rows: DatabaseRows, onlyFrees: boolean, rowsMax = rowsPerSweep): void {
-  for (let left = rowsMax; left > 0; ) {
+  for (let left = rowsMax; left > 0;) {
     const marked = nextMarked(rows, onlyFrees);
     if (marked === null) return;
     left -= rowsPerStep + step(rows, marked, left);
@@ -93,7 +93,7 @@ export function keepPace(rows: DatabaseRows): void {
     rows.unpaidPages = 0;
   }
   for (const [id, pageCount] of rows.layeredWrites) {
-    for (let left = rowsPerStep + mergesPerWrite * pageCount; left > 0; ) {
+    for (let left = rowsPerStep + mergesPerWrite * pageCount; left > 0;) {
       const count = mergeBelow(rows, id, left);
       if (count === null) break;
       // A search in progress would miss the pages that have moved.

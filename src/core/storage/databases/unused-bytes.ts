@@ -59,7 +59,7 @@ export function* trunksOf(pages: PageSource): Generator<readonly [pgno: number, 
   const seen = new Set<number>();
   const trunk = new Uint8Array(pages.pageSize);
   pages.readPages(1, trunk);
-  for (let pgno = firstTrunkIn(trunk); pgno > 1 && pgno <= pages.pageCount && !seen.has(pgno); ) {
+  for (let pgno = firstTrunkIn(trunk); pgno > 1 && pgno <= pages.pageCount && !seen.has(pgno);) {
     seen.add(pgno);
     pages.readPages(pgno, trunk);
     yield [pgno, trunk];

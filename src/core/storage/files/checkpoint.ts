@@ -54,7 +54,7 @@ function copyPages(files: Files, dir: string, hasher: Hasher, command: Checkpoin
   const sums = new SumsWriter(files, dir, hasher, command.base, pageSize);
   try {
     const batch = new Uint8Array(Math.max(batchBytes, pageSize));
-    for (let row = 0; row < pgnos.length; ) {
+    for (let row = 0; row < pgnos.length;) {
       const first = pgnos[row] ?? 1;
       let filled = 0;
       while (filled < batch.length && pgnos[row] === first + filled / pageSize) {

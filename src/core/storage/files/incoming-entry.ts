@@ -59,7 +59,7 @@ export function readIncoming(
 
 /** Returns the position of the first entry from `from` on, or of the first that is unreadable. */
 function skipBefore(bytes: Uint8Array, from: LogIndex, hasher: Hasher): number {
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const found = decodeWireHeader(bytes, position, hasher);
     if (found === null || found.index >= from) return position;
     position += found.bytes;

@@ -74,7 +74,7 @@ export class LogReader {
     const found: FoundEntries = { entries: [], images: [] };
     const end = from + sizes.length;
     let at = 0;
-    for (let index = from; index < end; ) {
+    for (let index = from; index < end;) {
       const { segment } = table.at(index);
       let next = logIndex(index + 1);
       while (next < end && table.at(next).segment === segment) next = logIndex(next + 1);

@@ -131,7 +131,7 @@ export class Patch {
     const sums = new SumsWriter(files, dir, hasher, base, pageSize);
     try {
       const batch = new Uint8Array(Math.max(batchBytes, pageSize));
-      for (let row = 0; row < this.#rowCount; ) {
+      for (let row = 0; row < this.#rowCount;) {
         const first = this.#pgnoAt(row);
         const hashes: bigint[] = [];
         while (hashes.length * pageSize < batch.length && this.#pgnoAt(row) === first + hashes.length)

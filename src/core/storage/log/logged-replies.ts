@@ -84,7 +84,7 @@ export function encodeReplies(
 export function decodeReplies(bytes: Uint8Array): readonly LoggedReply[] | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const answers: LoggedReply[] = [];
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     if (start + at.bytes > bytes.length) return null;
     const forwardId = view.getBigUint64(start + at.forwardId, true);
     const length = view.getUint32(start + at.length, true);

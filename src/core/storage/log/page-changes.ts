@@ -48,7 +48,7 @@ export function writePageChanges(before: Uint32Array, after: Uint32Array, into: 
   const { length } = after;
   let end = at;
   let previousEnd = 0;
-  for (let word = 0; ; ) {
+  for (let word = 0; ;) {
     while (word < length && before[word] === after[word]) word++;
     if (word === length) return end;
     const start = word;
@@ -69,7 +69,7 @@ export function writeWholePage(page: Uint32Array, into: Uint32Array, at: number)
 /** Applies a delta to `page`. Returns false if it doesn't fit the page, whose content is then undefined. */
 export function applyPageChanges(changes: Uint32Array, page: Uint32Array): boolean {
   let word = 0;
-  for (let at = 0; at < changes.length; ) {
+  for (let at = 0; at < changes.length;) {
     const run = changes[at++] ?? 0;
     const count = run & 0xffff;
     word += run >>> 16;

@@ -23,7 +23,7 @@ export function packBlock(source: Uint8Array, into: Uint8Array): number {
   let out = 0;
   let literals = 0;
   let tries = triesPerStep;
-  for (let at = 1; at < matchStartEnd; ) {
+  for (let at = 1; at < matchStartEnd;) {
     const word = view.getInt32(at, true);
     const hash = Math.imul(word, 0x9e3779b1) >>> (32 - tableBits);
     let match = table[hash] ?? 0;
@@ -90,7 +90,7 @@ export function unpackBlock(block: Uint8Array, into: Uint8Array): boolean {
       at = end;
     }
     if (literals > block.length - at || literals > into.length - out) return false;
-    for (const end = at + literals; at < end; ) into[out++] = block[at++] ?? 0;
+    for (const end = at + literals; at < end;) into[out++] = block[at++] ?? 0;
     if (at === block.length) break;
     const distance = (block[at] ?? 0) | ((block[at + 1] ?? 0) << 8);
     at += 2;

@@ -125,7 +125,7 @@ export class DamagedTrees {
   #sample(root: TreeNode): Row | null {
     const peekOnce = withoutCycles((pgno) => this.#peek(pgno));
     const waiting: number[] = [];
-    for (let node: TreeNode | null = root; ; ) {
+    for (let node: TreeNode | null = root; ;) {
       const cell = node?.cells.findLast(({ payloadBytes }) => payloadBytes > 0);
       if (cell !== undefined) return this.#rowOf(cell, peekOnce);
       if (node !== null) waiting.push(...childrenOf(node));
@@ -161,7 +161,7 @@ export class DamagedTrees {
     const mapDistance = Math.floor(this.usableBytes / 5) + 1;
     if (uint32At(first, headerAt.largestRoot) > 0)
       for (let pgno = 2; pgno <= this.pages.pageCount; pgno += mapDistance) this.#claimed[pgno] = 1;
-    for (let pgno = uint32At(first, headerAt.freelist); pgno !== 0; ) {
+    for (let pgno = uint32At(first, headerAt.freelist); pgno !== 0;) {
       const trunk = this.#claim(pgno);
       if (trunk === null) return false;
       const end = Math.min(trunk.length, (2 + uint32At(trunk, pgnoBytes)) * pgnoBytes);

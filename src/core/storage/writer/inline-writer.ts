@@ -423,7 +423,7 @@ export class InlineWriter {
 
   /** Whether all entries are ordinary: none changes the configuration or leaves a transaction incomplete. */
   #isOrdinary(bytes: Uint8Array): boolean {
-    for (let position = 0; position < bytes.length; ) {
+    for (let position = 0; position < bytes.length;) {
       const entry = decodeWireHeader(bytes, position, this.#parts.hasher);
       if (entry === null || !ordinaryKinds.includes(entry.kind)) return false;
       position += entry.bytes;

@@ -69,7 +69,7 @@ class RecordScanner<F extends Field> {
     const fields = new Array<F | string>(this.#width);
     let lineEnd = this.#lineEndFrom(this.at);
     let breaks = 0;
-    for (let at = this.at, start = at, count = 0; count <= fieldsMax; ) {
+    for (let at = this.at, start = at, count = 0; count <= fieldsMax;) {
       // `start` never moves back, because the spaces that it skips may be separators.
       if (start < at) start = at;
       while (start < lineEnd && text.charCodeAt(start) === 0x20) start++;
@@ -83,7 +83,7 @@ class RecordScanner<F extends Field> {
         if (close < 0 && this.#isRest)
           throw new InvalidFileError(`The quote in line ${this.line + breaks} is never closed.`);
         if (close < 0) return null;
-        for (end = close + 1; !this.#isEnd(end) && text[end]?.trim() === ""; ) end++;
+        for (end = close + 1; !this.#isEnd(end) && text[end]?.trim() === "";) end++;
         if (end > lastEnd) return null;
         // A quote with more text after it is a part of the value, as in `"Tea" for two`.
         if (this.#isEnd(end)) field = text.slice(start + 1, close);
@@ -138,7 +138,7 @@ export function* csvLines<F extends Field = string>(
       );
     // Doubling keeps the work for a long record linear. Unlike `+`, `join` makes a flat string, which is faster to read.
     const parts = [text];
-    for (let wanted = text.length + 16; wanted > 0 && !isRest; ) {
+    for (let wanted = text.length + 16; wanted > 0 && !isRest;) {
       const piece = pieces.next();
       if (piece.done) isRest = true;
       else {

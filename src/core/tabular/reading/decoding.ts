@@ -19,7 +19,7 @@ const pieceBytes = 64 * 1024;
 export function* textPieces(bytes: FileBytes, encoding: string, fatal = false): Generator<string> {
   const isUtf8 = new TextDecoder(encoding).encoding === "utf-8";
   const decoder = new TextDecoder(encoding, { fatal, ignoreBOM: isUtf8 });
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const piece = bytes.subarray(at, at + pieceBytes);
     // UTF-8 is cut between characters, because a decoder is several times slower with `stream`.
     let end = piece.length;

@@ -111,7 +111,7 @@ async function betweenPieces(db: Database, write: Promise<unknown>, between: () 
   void Promise.allSettled([write]).then((end) => {
     answer = end;
   });
-  for (let wasCalled = false; !wasCalled; ) {
+  for (let wasCalled = false; !wasCalled;) {
     expect(answer, "the write has ended without pieces").toBeNull();
     await db.exec("CREATE TABLE IF NOT EXISTS neighbour(n)");
     await db.transaction(async (tx) => {

@@ -190,7 +190,7 @@ test("a response that is too large for /v3-protobuf/pipeline can be read through
   expect([refused.status, await refused.json()]).toMatchObject([400, { code: "RESPONSE_TOO_LARGE" }]);
   const bytes = await (await node.post("/v3-protobuf/cursor", new Uint8Array(0))).bytes();
   const entries: object[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const [low = 0, high = 0] = bytes.subarray(at);
     const [start, length] = low < 0x80 ? [at + 1, low] : [at + 2, (low & 0x7f) + high * 0x80];
     at = start + length;

@@ -190,7 +190,7 @@ class LoopbackSocket implements PeerSocket {
     for (const bytes of this.#queue.splice(0)) {
       this.unsentBytes -= bytes.length;
       if (this.#harness.conduct.silent) continue;
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const most = Math.min(this.#harness.pieceBytesMax, bytes.length - at);
         const size = most === bytes.length ? most : 1 + Math.floor(this.#harness.prng.below(most));
         const piece = bytes.slice(at, at + size);

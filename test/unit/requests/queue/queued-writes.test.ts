@@ -64,7 +64,7 @@ class Simulation extends Loopback {
 function bodiesOf({ body }: Batch): readonly string[] {
   const view = new DataView(body.buffer);
   const bodies: string[] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const start = at + 4;
     at = start + view.getUint32(at, true);
     bodies.push(textOf(body.subarray(start, at)));

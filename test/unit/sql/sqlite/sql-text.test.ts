@@ -12,7 +12,7 @@ beforeAll(async () => {
 function tails(sql: string): number[] {
   const bytes = utf8(sql);
   const found: number[] = [];
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const prepared = writer.prepare(bytes, from);
     if (!prepared.ok) throw new Error(prepared.error.message);
     if (prepared.value.statement === null) return [...found, -1];
@@ -89,7 +89,7 @@ test("a long SQL script that is parsed in chunks yields the same statements wher
     fc.property(fc.array(statement, { maxLength: 8 }), (statements) => {
       const results: unknown[] = [];
       const bytes = utf8(statements.map((sql) => `${sql};`).join("\n"));
-      for (let from = 0; ; ) {
+      for (let from = 0; ;) {
         const prepared = writer.prepare(bytes, from);
         if (!prepared.ok) throw new Error(prepared.error.message);
         if (prepared.value.statement === null) break;

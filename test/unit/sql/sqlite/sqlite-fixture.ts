@@ -98,7 +98,7 @@ export function stepAll(statement: SqlStatement): Value[][] | SqlError {
 export function run(connection: SqlConnection, sql: string, ...values: readonly Value[]): Value[][] | SqlError {
   const bytes = utf8(sql);
   let last: Value[][] = [];
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const prepared = connection.prepare(bytes, from);
     if (!prepared.ok) return prepared.error;
     const { statement, tail } = prepared.value;

@@ -93,7 +93,7 @@ test("the keyword scanner always advances to the end of arbitrary bytes", () => 
   const text = fc.array(fc.constantFrom(...words, ...pieces, "]", " ")).map((parts) => encoder.encode(parts.join(" ")));
   fc.assert(
     fc.property(fc.oneof(text, fc.uint8Array()), (sql) => {
-      for (let from = 0; from < sql.length; ) {
+      for (let from = 0; from < sql.length;) {
         expect(readStatement(sql, from).type).toBeTypeOf("string");
         const end = statementEnd(sql, from);
         expect(end > from && end <= sql.length).toBe(true);

@@ -132,7 +132,7 @@ export function expectChanges(
   while (after.index < through) {
     const found = read(after);
     if (found.type !== "pieces") throw new Error(`nothing after ${after.index}: ${JSON.stringify(found)}`);
-    for (let at = 0; at < found.bytes.length; ) {
+    for (let at = 0; at < found.bytes.length;) {
       const piece = decodePiece(found.bytes, at, hasher);
       if (piece === null) throw new Error("a damaged piece");
       at = piece.end;

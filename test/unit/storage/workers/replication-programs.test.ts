@@ -256,7 +256,7 @@ test.each([false, true])(
     if (snapshot === null) throw new Error("no snapshot");
     let bytes = 0;
     follower.background.post({ type: "fetch-begin", id: 9, shape: snapshot });
-    for (let image = null; image === null; ) {
+    for (let image = null; image === null;) {
       const message = await follower.background.receive();
       if (message.type === "fetch-done") image = message.image;
       else if (message.type !== "fetch-ask") throw new Error(JSON.stringify(message.type));

@@ -292,7 +292,7 @@ export class SmallNode {
       ...(contention && { contention }),
     });
     const results: UnpackedResult[] = [];
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const message = await reader.next("results", "postponed");
       results.push(...unpackResults(message.results));
       isDone = message.done;
