@@ -2,7 +2,7 @@
 FROM alpine:3.22 AS system
 RUN apk add --no-cache libstdc++
 
-FROM --platform=$BUILDPLATFORM node:24-slim AS build
+FROM --platform=$BUILDPLATFORM node:26-slim AS build
 WORKDIR /quolite
 COPY . .
 RUN npm ci

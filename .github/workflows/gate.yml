@@ -21,7 +21,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Root installs the tests' tools, and makes their namespaces and small disks.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 20
     steps:

@@ -25,7 +25,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       # As in a fresh clone, this installs the packages first.
       - run: npm test -- --only "quick tests"
         shell: bash
@@ -43,7 +43,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm start -- -version
         if: runner.os != 'Windows'
@@ -69,7 +69,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: for target in windows-x64 darwin-arm64 darwin-x64; do npm run compile -- --target "$target"; done
       - uses: actions/upload-artifact@v4
         with:
@@ -92,7 +92,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - uses: actions/download-artifact@v5
         with:

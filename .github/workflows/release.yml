@@ -26,7 +26,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
         timeout-minutes: 15
       - run: node scripts/build/release-stamp.ts "$GITHUB_REF_NAME"
@@ -54,8 +54,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          # Trusted publishing needs npm 11.5.1, which came with this version.
-          node-version: ^24.5
+          node-version: 26
           registry-url: https://registry.npmjs.org
       - run: npm ci
       # This also sets `repository` in package.json, which npm compares with the publisher.

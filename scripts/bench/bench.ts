@@ -1,9 +1,11 @@
 /** Measures quolite beside rqlite in one paired run, and writes the tables of the manual. See `usage`. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { messageOf } from "../../src/core/base/mod.ts";
 import { commitAndMachine, versionOf } from "./conditions.ts";
 import { type Contest, type Contestant, dataDir, runContest } from "./contest.ts";
 import { featureContests } from "./features.ts";
@@ -35,7 +37,7 @@ const root = join(import.meta.dirname, "../..");
 
 // A mistake in the options needs no stack trace.
 process.setUncaughtExceptionCaptureCallback((error) => {
-  console.error(`${error.message}\n\n${usage}`);
+  console.error(`${messageOf(error)}\n\n${usage}`);
   process.exit(2);
 });
 const { values } = parseArgs({

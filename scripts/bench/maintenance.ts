@@ -1,4 +1,5 @@
 /** Runs large maintenance statements on a new node and in the `sqlite3` shell, and compares their CPU time and peak disk use. */
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
@@ -8,6 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { messageOf } from "../../src/core/base/mod.ts";
 import { postFile, queryNumber } from "../../test/support/http-calls.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 import { median, short } from "./report.ts";
@@ -23,7 +25,7 @@ Needs Linux, bash, sqlite3, and five times the size as free space in TMPDIR.
 
 // A mistake in the options needs no stack trace.
 process.setUncaughtExceptionCaptureCallback((error) => {
-  console.error(`${error.message}\n\n${usage}`);
+  console.error(`${messageOf(error)}\n\n${usage}`);
   process.exit(2);
 });
 const { values } = parseArgs({

@@ -3,10 +3,12 @@
  * times as much, or three times as much as in rqlite. To keep the run short, a case ends after one turn if it is far from that limit.
  * The others warm up for longer, and then alternate with their baselines, so that a change in the machine's speed affects both alike.
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { messageOf } from "../../src/core/base/mod.ts";
 import { compileIfOld } from "../../test/support/compiled-program.ts";
 import { runtimeNamed } from "../../test/support/server-process.ts";
 import { commitAndMachine, versionOf } from "./conditions.ts";
@@ -28,7 +30,7 @@ const usage = `npm run bench -- sweep OPTIONS (defaults are in parentheses)
   --dir DIR           keep the data on the disk of this directory (the temporary one)`;
 
 process.setUncaughtExceptionCaptureCallback((error) => {
-  console.error(`${error.message}\n\n${usage}`);
+  console.error(`${messageOf(error)}\n\n${usage}`);
   process.exit(2);
 });
 const { values } = parseArgs({

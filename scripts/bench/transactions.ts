@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { present } from "../../src/core/base/mod.ts";
+import { messageOf, present } from "../../src/core/base/mod.ts";
 import type { TransactionMode } from "../../src/core/client/mod.ts";
 import { ClusterProcess } from "../../test/support/cluster-process.ts";
 import { median, short } from "./report.ts";
@@ -93,7 +93,7 @@ const allContestants: readonly Contestant[] = [
 
 // A mistake in the options needs no stack trace.
 process.setUncaughtExceptionCaptureCallback((error) => {
-  console.error(`${error.message}\n\n${usage}`);
+  console.error(`${messageOf(error)}\n\n${usage}`);
   process.exit(2);
 });
 const { values } = parseArgs({

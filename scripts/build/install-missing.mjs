@@ -1,6 +1,6 @@
 /**
  * Installs the packages of the lock file if some are missing or outdated. npm runs it before the scripts that people run in a fresh
- * clone. It is JavaScript because the machine's own Node may be too old for TypeScript: Node 24 is one of these packages.
+ * clone. It is JavaScript because the machine's own Node may be too old for TypeScript: Node 26 is one of these packages.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

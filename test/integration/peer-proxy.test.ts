@@ -22,7 +22,7 @@ async function harness() {
   const port = await freePort();
   const server = createServer((socket) => {
     socket.on("error", () => {});
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       heard.push(bytes);
       socket.write("heard");
     });
@@ -45,7 +45,7 @@ class Client {
 
   constructor(socket: Socket) {
     this.socket = socket;
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       this.output += bytes.toString();
     });
     socket.on("error", () => {});

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** Ranges of code points with one to four bytes in UTF-8. The gap is that of the surrogates. */
 const ranges = [

@@ -23,7 +23,7 @@ class Visitor {
   constructor(port: number, ready: (visitor: Visitor) => void) {
     this.#socket = connect({ port, host: "127.0.0.1", noDelay: true });
     this.#socket.once("connect", () => ready(this));
-    this.#socket.on("data", (bytes) => this.#take(bytes));
+    this.#socket.on("data", (bytes: Buffer) => this.#take(bytes));
     this.#socket.on("error", () => undefined);
     this.#socket.once("close", () => {
       this.#isGone = true;

@@ -1,5 +1,5 @@
 /** SELECTs with literals in every place where replacing one by a parameter could change the result or the plan. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const selectSchema = `
   CREATE TABLE t(id INTEGER PRIMARY KEY, a INTEGER, b, s TEXT, r REAL, c TEXT COLLATE NOCASE, j TEXT);

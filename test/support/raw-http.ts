@@ -15,7 +15,7 @@ export class RawConnection {
   constructor(port: number, host = "127.0.0.1", { keep = true }: { readonly keep?: boolean } = {}) {
     this.socket = connect(port, host);
     this.socket.setNoDelay(true);
-    this.socket.on("data", (bytes) => {
+    this.socket.on("data", (bytes: Buffer) => {
       this.receivedBytes += bytes.length;
       if (keep) this.#chunks.push(bytes);
       this.#changed();

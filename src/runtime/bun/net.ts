@@ -169,10 +169,9 @@ class BunServer extends EventEmitter implements TcpServer {
     this.#accept = accept;
   }
 
-  listen({ host, port, reusePort }: Parameters<TcpServer["listen"]>[0], opened: () => void): void {
+  listen({ host, port, reusePort = false }: Parameters<TcpServer["listen"]>[0], opened: () => void): void {
     const open = (native: Native): void => this.#opened(native);
     try {
-      // `reusePort` is missing in the types.
       const options = { hostname: host, port, reusePort, allowHalfOpen: this.#options.allowHalfOpen === true };
       this.#listener = Bun.listen<BunSocket>({ ...options, socket: { ...handlers, open } });
     } catch (error) {

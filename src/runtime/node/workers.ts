@@ -71,6 +71,6 @@ export function threadsOf(source: URL | string): StartThread {
 export function runInScope(worker: WorkerMain): void {
   const port = process.getBuiltinModule("node:worker_threads").parentPort;
   if (port === null) throw new Error("not in a worker");
-  const inbox = new Inbox(worker, (message, transfer) => port.postMessage(message, transfer));
+  const inbox = new Inbox(worker, (message, transfer = []) => port.postMessage(message, [...transfer]));
   port.on("message", (message) => inbox.deliver(message));
 }

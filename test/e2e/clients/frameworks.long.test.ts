@@ -12,9 +12,9 @@ import { freePort } from "../../support/free-port.ts";
 import { application } from "./application.ts";
 
 const packages = [
-  ...["next@16.5.3", "react@19.3.1", "react-dom@19.3.1", "vite@8.4.6", "vitest@4.1.12", "express@5.3.0"],
+  ...["next@16.5.3", "react@19.3.1", "react-dom@19.3.1", "vite@8.4.6", "vitest@5.1.2", "express@5.3.0"],
   ...["@sveltejs/kit@3.5.3", "@sveltejs/adapter-node@6.0.6", "@sveltejs/vite-plugin-svelte@7.4.0", "svelte@5.63.0"],
-  ...["hono@4.13.19", "@hono/node-server@2.1.9"],
+  ...["hono@5.0.9", "@hono/node-server@2.2.0"],
 ];
 const root = join(import.meta.dirname, "../../..");
 const page = readFileSync(join(root, "docs/frameworks.md"), "utf8");

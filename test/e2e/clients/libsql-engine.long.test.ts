@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, type TestContext, test } from "vitest";
 import { messageOf } from "../../../src/core/base/mod.ts";
 import { open } from "../../../src/runtime/node/library.ts";
@@ -46,7 +46,7 @@ const number = fc.oneof(
 test("vectors have libSQL's bytes and texts, from a text and from every other type", async (context) => {
   const { answers } = await both(context);
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       conversion,
       conversion,
       fc.array(number, { minLength: 1, maxLength: 20 }),
@@ -70,7 +70,7 @@ test("distances are libSQL's within the precision of its 32-bit floats", async (
   const vectors = clusteredVectors(40, 37, 4, 1);
   const vector = fc.constantFrom(...vectors);
   await fc.assert(
-    fc.asyncProperty(conversion, fc.constantFrom("cos", "l2"), vector, vector, async (convert, metric, a, b) => {
+    fc.property(conversion, fc.constantFrom("cos", "l2"), vector, vector, async (convert, metric, a, b) => {
       const [ours, theirs] = await answers(
         `SELECT vector_distance_${metric}(${convert}('[${a}]'), ${convert}('[${b}]')) AS d`,
       );
@@ -143,7 +143,7 @@ test("ALTER COLUMN gives libSQL's schema and refusals, and with rows it either k
   const value = fc.constantFrom("NULL", "5", "5.0", "2.5", "'5'", "'a'", "'A'", "x'00'");
   const outcomes = { altered: 0, refused: 0 };
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       before,
       definition,
       after,

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
 import { application } from "./application.ts";
 
-const packages = ["jest@30.5.2", "vitest@4.1.12", "jsdom@31.3.0"];
+const packages = ["jest@30.5.2", "vitest@5.1.2", "jsdom@31.3.0"];
 const page = readFileSync(join(import.meta.dirname, "../../../docs/frameworks.md"), "utf8");
 const runners = [
   { name: "Jest", command: "--experimental-vm-modules node_modules/jest/bin/jest.js --runInBand" },

@@ -53,7 +53,7 @@ function say(
       for (const part of parts) socket.write(part);
     });
     const timer = setTimeout(() => socket.destroy(), 60_000);
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       chunks.push(bytes);
       if (isEnough(Buffer.concat(chunks))) socket.destroy();
     });

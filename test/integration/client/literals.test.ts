@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { withLiterals } from "../../../src/core/client/literals.ts";
 import { encodeStatement } from "../../../src/core/client/mod.ts";
@@ -29,7 +29,7 @@ test("a statement with its parameters inlined as literals returns the same rows 
   expect(await db.query(withLiterals(encodeStatement("SELECT ? AS v", [nuls], true)))).toEqual([{ v: nuls }]);
   const columns = fc.array(fc.tuple(noise, value), { minLength: 1, maxLength: 5 });
   await fc.assert(
-    fc.asyncProperty(columns, fc.constantFrom("?", ":", "@", "$"), async (given, sign) => {
+    fc.property(columns, fc.constantFrom("?", ":", "@", "$"), async (given, sign) => {
       const parts = given.map(([before], n) => {
         const [first, again] = sign === "?" ? ["?", `?${n + 1}`] : [`${sign}p${n}`, `${sign}p${n}`];
         return `${before} ${first} AS v$${n}, typeof(${again}) AS t${n}, ${again} = '1' AS a${n}`;

@@ -1,5 +1,5 @@
 /** Tests the embedded library's direct reads, which keep a named database's snapshot and their prepared statements between calls. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { selectSchema, selectWithLiterals } from "../../support/generated-selects.ts";
 import { open } from "../../support/this-runtime.ts";
@@ -95,7 +95,7 @@ test.each(["", "&db=acme"])(
     const long = (sql: string): string => `/*${" ".repeat(1024)}*/${sql}`;
     const answer = (sql: string) => post(`/db/query?level=weak${database}`, [sql]);
     await fc.assert(
-      fc.asyncProperty(selectWithLiterals, async (sql) => {
+      fc.property(selectWithLiterals, async (sql) => {
         expect(await answer(sql)).toBe(await answer(long(sql)));
       }),
       { numRuns: 200 },

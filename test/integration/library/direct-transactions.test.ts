@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { DirectRunner } from "../../../src/core/sql/executor/mod.ts";
 import { open } from "../../support/this-runtime.ts";
@@ -23,7 +23,7 @@ test("an embedded transaction has the same results and effects whether or not it
   for (const one of databases)
     await one.exec("CREATE TABLE t(v UNIQUE, n DEFAULT 0); INSERT INTO t(v) VALUES('taken')");
   const steps = fc.array(fc.tuple(fc.constantFrom("query", "execute"), statement, value), { maxLength: 6 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom("immediate", "deferred", "concurrent", "readonly"),
     steps,
     async (mode, all) => {

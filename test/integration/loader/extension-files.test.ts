@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { zipSync } from "fflate";
 import { afterAll, expect, test } from "vitest";
 import { readExtensionFiles } from "../../../src/core/loader/extension-files.ts";
@@ -30,7 +30,7 @@ test("an extension file or archive that is corrupted at any offset is read or re
   const sources = ["folder/rot13.wasm", "flat.tar.gz"].map((name) => readFileSync(join(tempDir, name)));
   const source = fc.constantFrom(...sources);
   await fc.assert(
-    fc.asyncProperty(source, fc.nat(), fc.nat(255), fc.boolean(), async (whole, place, byte, isCut) => {
+    fc.property(source, fc.nat(), fc.nat(255), fc.boolean(), async (whole, place, byte, isCut) => {
       const bytes = Uint8Array.from(whole);
       const at = place % bytes.length;
       bytes[at] = byte;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ChunkedFraming } from "../../../src/runtime/http/chunked-framing.ts";
 
@@ -14,8 +14,8 @@ const body = fc
   .tuple(fc.array(chunk), extension, fc.constantFrom("", "A: 1\r\n", "a: 1\r\nb:\r\n"))
   .map(([chunks, more, trailers]) => `${chunks.join("")}0${more}\r\n${trailers}\r\n`);
 
-test("a chunked body is cut only at its end and where the received bytes end, whatever its data is", () => {
-  fc.assert(
+test("a chunked body is cut only at its end and where the received bytes end, whatever its data is", async () => {
+  await fc.assert(
     fc.property(body, fc.integer({ min: 1, max: 3_000 }), (text, receivedBytes) => {
       const bytes = Buffer.from(`${text}DELETE / HTTP/1.1\r\n\r\n`);
       const framing = new ChunkedFraming();

@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 import { Duplex } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type PlainHead, PlainHeads } from "../../../src/runtime/http/plain-heads.ts";
 
@@ -50,7 +50,7 @@ const damaged = fc
 test("the fast HTTP parser agrees with node:http on every request head that it accepts", async () => {
   const parser = new PlainHeads();
   let plainHeads = 0;
-  const property = fc.asyncProperty(fc.oneof(heads, damaged), async (text) => {
+  const property = fc.property(fc.oneof(heads, damaged), async (text) => {
     const head = parser.read(text);
     if (typeof head === "string") return;
     plainHeads++;
@@ -73,7 +73,7 @@ test("the fast HTTP parser treats a request head as incomplete until the empty l
 const withLength = (length: string, path = "/") =>
   `POST ${path} HTTP/1.1\r\nContent-Length: ${length}\r\nAuthorization: Basic YTpi\r\nHost: a\r\n\r\n`;
 
-test("a head that repeats the previous one is read exactly as if it were parsed", () => {
+test("a head that repeats the previous one is read exactly as if it were parsed", async () => {
   const lengths = fc.oneof(fc.nat().map(String), fc.stringMatching(/^[0-9 a]{0,17}$/));
   const texts = fc.tuple(
     lengths.map((length) => withLength(length)),
@@ -90,7 +90,7 @@ test("a head that repeats the previous one is read exactly as if it were parsed"
     repeatedHeads++;
     expect(repeated).toEqual(new PlainHeads().read(text));
   });
-  fc.assert(property, { numRuns: 5_000 });
+  await fc.assert(property, { numRuns: 5_000 });
   expect(repeatedHeads).toBeGreaterThan(200);
 });
 

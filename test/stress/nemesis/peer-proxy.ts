@@ -131,7 +131,7 @@ class ProxiedConnection {
       () => near,
       broken,
     );
-    near.on("data", (bytes) => this.#heard(bytes));
+    near.on("data", (bytes: Buffer) => this.#heard(bytes));
     near.on("close", () => this.#there.end());
     near.on("error", () => {});
   }
@@ -168,7 +168,7 @@ class ProxiedConnection {
     const far = connect({ host: "127.0.0.1", port: this.#targetPort, noDelay: true });
     this.#far = far;
     this.#back.source = far;
-    far.on("data", (bytes) => this.#back.take(bytes));
+    far.on("data", (bytes: Buffer) => this.#back.take(bytes));
     far.on("close", () => this.#back.end());
     far.on("error", () => {});
     return far;

@@ -1,3 +1,4 @@
+import { randomFillSync } from "node:crypto";
 import bcrypt from "bcryptjs";
 import { describe, expect, test } from "vitest";
 import { parseCredentials } from "../../../src/core/auth/credentials-file.ts";
@@ -53,7 +54,7 @@ class Gate {
         };
       },
     };
-    const entropy = { fill: (into: Uint8Array) => crypto.getRandomValues(into) };
+    const entropy = { fill: (into: Uint8Array) => randomFillSync(into) };
     const checks = new PasswordChecks(workers, this.harness.timers, {
       log: (_part, line) => void this.logged.push(line),
     });

@@ -1,8 +1,8 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { IdMap } from "../../../src/core/base/mod.ts";
 
-test("the map for increasing IDs holds the same entries as a standard Map, even when IDs collide in a slot", () => {
+test("the map for increasing IDs holds the same entries as a standard Map, even when IDs collide in a slot", async () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { minLength: 30, maxLength: 60 });
   const property = fc.property(fc.constantFrom(0, 2 ** 31 - 20, 2 ** 40), steps, (first, drawn) => {
     const [map, model] = [new IdMap<number, object>(4), new Map<number, object>()];
@@ -18,7 +18,7 @@ test("the map for increasing IDs holds the same entries as a standard Map, even 
       expect([map.size, ...map.entries()]).toEqual([model.size, ...model]);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("iterating over the map for increasing IDs skips entries that are deleted or added meanwhile", () => {

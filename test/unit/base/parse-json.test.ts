@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseJson } from "../../../src/core/base/mod.ts";
 
@@ -19,8 +19,8 @@ test.each([
   expect(parseJson(text)).toEqual({ ok: false, error: `JSON syntax error in line ${line}, column ${column}` });
 });
 
-test("parseJson accepts any valid JSON, and reports an inserted control character at or before its column", () => {
-  fc.assert(
+test("parseJson accepts any valid JSON, and reports an inserted control character at or before its column", async () => {
+  await fc.assert(
     fc.property(fc.json(), fc.nat(), (text, seed) => {
       expect(parseJson(text)).toEqual({ ok: true, value: JSON.parse(text) });
       const at = seed % (text.length + 1);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isUnspecifiedIp, parseAddress, splitHostPort } from "../../../src/core/config/address.ts";
 
@@ -38,9 +38,9 @@ describe("host:port", () => {
     expect(parseAddress(text)).toBeNull();
   });
 
-  test("splitHostPort recovers any host and port, with or without brackets", () => {
+  test("splitHostPort recovers any host and port, with or without brackets", async () => {
     const part = fc.stringMatching(/^[a-z0-9.-]{0,12}$/);
-    fc.assert(
+    await fc.assert(
       fc.property(part, part, fc.boolean(), (host, port, bracketed) => {
         const split = splitHostPort(`${bracketed ? `[${host}]` : host}:${port}`);
         expect(split).toEqual({ ok: true, value: { host, port } });

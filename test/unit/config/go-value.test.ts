@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   parseGoBool,
@@ -109,8 +109,8 @@ describe("int", () => {
   });
 });
 
-test("every signed 64-bit integer flag value parses correctly in bases 2, 8, 10 and 16", () => {
-  fc.assert(
+test("every signed 64-bit integer flag value parses correctly in bases 2, 8, 10 and 16", async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (number) => {
       const sign = number < 0n ? "-" : "";
       const magnitude = number < 0n ? -number : number;

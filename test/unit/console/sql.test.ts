@@ -1,5 +1,5 @@
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { placesOf, ticksFor } from "../../../src/console/query/series.ts";
 import { reverseOf } from "../../../src/console/sql/changes.ts";
@@ -12,8 +12,8 @@ const database = new DatabaseSync(":memory:");
 const hostile = fc.string({ unit: fc.constantFrom(..."a'\"`[]%_\\;- \n\0é😀") });
 
 describe("the console's SQL quoting", () => {
-  test("SQLite reads back any string that the console quotes as a literal", () => {
-    fc.assert(
+  test("SQLite reads back any string that the console quotes as a literal", async () => {
+    await fc.assert(
       fc.property(hostile, (text) => {
         expect(database.prepare(`SELECT hex(${literal(text)}) AS a`).get()?.a).toBe(
           Buffer.from(text).toString("hex").toUpperCase(),
@@ -22,9 +22,9 @@ describe("the console's SQL quoting", () => {
     );
   });
 
-  test("SQLite accepts any column name that the console quotes, and the console's search filter matches it", () => {
+  test("SQLite accepts any column name that the console quotes, and the console's search filter matches it", async () => {
     const words = fc.constantFrom("order", "Group", "current_date", "left", "key", "1a");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(hostile, words), (text) => {
         const name = text.replaceAll("\0", "");
         const from = `FROM (SELECT ${literal(name)} AS ${quoted(name)})`;
@@ -84,8 +84,8 @@ describe("SQL scripts in the console", () => {
     "WITH a(b) AS (SELECT 1), replace AS (SELECT 2) DELETE FROM t -- ;\nWHERE 1",
   ];
 
-  test("the console splits a script at statement boundaries, ignoring semicolons in quotes, comments and triggers", () => {
-    fc.assert(
+  test("the console splits a script at statement boundaries, ignoring semicolons in quotes, comments and triggers", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...statements)),
         fc.constantFrom(";", " ;;\n", "; -- it's\n", "/**/;"),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { printed } from "../../../src/core/loader/printf.ts";
 import { rows } from "../sql/sqlite/sqlite-fixture.ts";
@@ -53,8 +53,8 @@ const part = fc.oneof(
   }),
 );
 
-test("printf for extensions formats values exactly as SQL's printf() does", () => {
-  fc.assert(
+test("printf for extensions formats values exactly as SQL's printf() does", async () => {
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 4 }), (parts) => {
       const format = parts.map((one) => one.format).join("%% |");
       const values = parts.map(({ value }) => value);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { equalBytes } from "../../../src/core/base/mod.ts";
 import { BufferedFile, FileError, type TemporaryFile } from "../../../src/core/ports/mod.ts";
@@ -39,7 +39,7 @@ function read(file: TemporaryFile, position: number, length: number): Uint8Array
   return bytes.fill(0, file.readAt(bytes, position));
 }
 
-test("a buffered file reads the same as a plain file after any writes, truncations and disk-full errors", () => {
+test("a buffered file reads the same as a plain file after any writes, truncations and disk-full errors", async () => {
   const step = fc.record({
     type: fc.constantFrom("write", "write", "write to a full disk", "truncate"),
     block: fc.nat(blocks - 1),
@@ -63,7 +63,7 @@ test("a buffered file reads the same as a plain file after any writes, truncatio
         expect(equalBytes(read(file, from, blockBytes), read(model, from, blockBytes))).toBe(true);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("a buffered file writes pages in blocks, and can overwrite them on a full disk", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { bytesMax, itemsMax, numbersMax } from "../../../src/runtime/bun/flat-codecs.ts";
 import { type EngineMessage, flatten, restore } from "../../../src/runtime/bun/flat-messages.ts";
@@ -126,8 +126,8 @@ function recordsIn(value: unknown): object[] {
 }
 
 describe("flat messages between Bun's threads", () => {
-  test("a small message travels as primitives and arrives unchanged", () => {
-    fc.assert(
+  test("a small message travels as primitives and arrives unchanged", async () => {
+    await fc.assert(
       fc.property(smallMessage, (message) => {
         const flat = flatten(message);
         expect(flat?.filter((item: unknown) => item instanceof Object || typeof item === "bigint")).toEqual([]);
@@ -137,8 +137,8 @@ describe("flat messages between Bun's threads", () => {
     );
   });
 
-  test("a message with an unknown field at any depth is cloned", () => {
-    fc.assert(
+  test("a message with an unknown field at any depth is cloned", async () => {
+    await fc.assert(
       fc.property(smallMessage, (message) => {
         for (const part of recordsIn(message)) {
           Reflect.set(part, "addedLater", 1);

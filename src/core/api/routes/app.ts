@@ -27,7 +27,7 @@ const unknownLabel = "other";
 
 /**
  * Creates the HTTP API of a node. Another Hono app can mount it: `host.route("/db1", app)` or
- * `host.mount("/db1", app.fetch)`.
+ * `host.all("/db1/*", mount(app.fetch))`.
  */
 export function createApp(service: Service, config: HttpConfig): App {
   const api = createApi(service, config);

@@ -1,5 +1,5 @@
 /** Tests `/db/query?fmt=` with a whole node in this process. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { ResultSplitter } from "../../../../src/core/api/files/result-splitter.ts";
 import { open } from "../../../support/this-runtime.ts";
@@ -60,10 +60,10 @@ test("a CSV export reports errors with status 400 instead of writing them as row
   expect(await shown(two)).toBe("400 CSV and NDJSON hold the rows of one statement\n");
 });
 
-test("the result splitter extracts all rows from a JSON response, regardless of chunk boundaries", () => {
+test("the result splitter extracts all rows from a JSON response, regardless of chunk boundaries", async () => {
   const text = fc.string({ unit: fc.constantFrom(...'[]{}"\\,a') });
   const rows = fc.array(fc.array(fc.oneof(text, fc.integer(), fc.record({ blob: text }, { noNullPrototype: true }))));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text), rows, fc.integer({ min: 1, max: 60 }), (columns, values, length) => {
       const splitter = new ResultSplitter();
       const pieces = JSON.stringify({ results: [{ columns, values }] }).match(new RegExp(`.{1,${length}}`, "g")) ?? [];

@@ -1,5 +1,5 @@
 /** Exports a table and imports it again, with a whole node in this process. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { open } from "../../../support/this-runtime.ts";
 
@@ -43,7 +43,7 @@ test.each(["fmt=csv", "fmt=csv&separator=semicolon&bom", "fmt=ndjson"])(
   "an export with %s&lossless and a lossless import preserve every value and its type",
   async (format) => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(value, value), { minLength: 1, maxLength: 20 }),
         fc.constantFrom(["x"], ["x", "y"]),
         fc.boolean(),

@@ -1,5 +1,5 @@
 /** Tests the scan cache in a reader thread, by counting the pages that SQLite fetches. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../../src/core/base/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
@@ -80,7 +80,10 @@ test("a reader with a warm cache agrees with the writer across writes, checkpoin
     "VACUUM",
   ];
   let last = { at: node.committed, text: await query(sql) };
-  const steps = fc.sample(fc.tuple(fc.nat(4), fc.integer({ min: 1, max: 59 }), fc.nat(5)), { seed: 1, numRuns: 120 });
+  const steps = await fc.sample(fc.tuple(fc.nat(4), fc.integer({ min: 1, max: 59 }), fc.nat(5)), {
+    seed: 1,
+    numRuns: 120,
+  });
   for (const [kind, n, next] of steps) {
     await node.execute({ sql: writes(n).slice(kind, kind + 1) });
     if (next === 0) await node.checkpoint([reader]);

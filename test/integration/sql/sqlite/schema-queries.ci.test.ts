@@ -1,6 +1,6 @@
 /** Compares generated queries of the schema with plain SQLite, on a whole node in this process. */
 import sqlite3InitModule from "@sqlite.org/sqlite-wasm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { open } from "../../../support/this-runtime.ts";
 import { noneInCi } from "../../../support/variants.ts";
@@ -60,7 +60,7 @@ describe.for([
     await (place === "attached" ? await node.databases.create("front") : db).transaction(async (tx) => {
       if (place === "attached") await tx.execute("ATTACH 'shop' AS shop");
       await tx.exec(temporaryObjects);
-      const property = fc.asyncProperty(queries, async (sql) => {
+      const property = fc.property(queries, async (sql) => {
         const expected = await (async () => plain.selectObjects(sql))().then(shown, unsolvable);
         expect(await tx.query(sql).then(shown, unsolvable)).toEqual(expected);
       });

@@ -1,5 +1,5 @@
 /** Generates queries of the schema tables, for a database with the tables `wanted(name, id)` and `keyed(name PRIMARY KEY, id)`. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** Objects are created out of alphabetical order, and a trigger shares its name with a table. */
 export const firstObjects = `CREATE TABLE wanted(name TEXT, id INT); CREATE TABLE users(email UNIQUE, age); CREATE INDEX z_age ON users(age);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Zip, ZipDeflate } from "fflate";
 import { afterAll, describe, expect, test } from "vitest";
 import { readExcel } from "../../../../src/core/tabular/excel/mod.ts";
@@ -276,7 +276,7 @@ describe("a random workbook", () => {
 
   test("a random Excel workbook is imported with the same values, and warnings count the lost ones", async () => {
     await fc.assert(
-      fc.asyncProperty(books, async ({ drawn, values, parts, write }) => {
+      fc.property(books, async ({ drawn, values, parts, write }) => {
         const { rows, warnings } = await imported(write(parts));
         expect(rows).toEqual(values);
         expect(warnings.join()).not.toMatch(/rounds|Left out/);
@@ -292,7 +292,7 @@ describe("a random workbook", () => {
 
   test("an Excel workbook with corrupted bytes is imported unchanged, imported with a warning, or rejected", async () => {
     await fc.assert(
-      fc.asyncProperty(books, fc.nat(), fc.nat(255), async ({ values, parts, write }, place, bits) => {
+      fc.property(books, fc.nat(), fc.nat(255), async ({ values, parts, write }, place, bits) => {
         const whole = write(parts);
         const at = 4 + (place % (whole.length - 4));
         const file = bits < 20 ? whole.subarray(0, at) : whole.map((byte, own) => (own === at ? byte ^ bits : byte));
@@ -308,7 +308,7 @@ describe("a random workbook", () => {
   test("an Excel workbook with corrupted XML is either imported or rejected with 400", async () => {
     const junk = fc.constantFrom("", "<", '"', "&#99999999;", "-1", "9e999", "<c>", "<![CDATA[", "\0", "_xD800_", "[");
     await fc.assert(
-      fc.asyncProperty(books, fc.nat(4), fc.nat(), junk, async ({ parts }, part, place, text) => {
+      fc.property(books, fc.nat(4), fc.nat(), junk, async ({ parts }, part, place, text) => {
         const [path = "", xml = ""] = Object.entries(parts)[part] ?? [];
         const at = place % xml.length;
         const { status, warnings } = await imported(

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { jsonToProtobuf } from "../../../../src/core/api/hrana/protobuf-encoder.ts";
 import { cursorEntry, pipelineResponse } from "../../../../src/core/api/hrana/protobuf-schema.ts";
@@ -56,7 +56,7 @@ test("encoding rows straight to protobuf matches converting JSON for large resul
   expectSameBytes("SELECT 9e999, -9e999, -0.0, '', x'', char(0xfeff, 0), -9223372036854775808, 9223372036854775807");
 });
 
-test("random SQL values have the same bytes when encoded straight to protobuf as when converted from JSON", () => {
+test("random SQL values have the same bytes when encoded straight to protobuf as when converted from JSON", async () => {
   const literal = fc.oneof(
     fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(String),
     fc.maxSafeInteger().map(String),
@@ -65,5 +65,5 @@ test("random SQL values have the same bytes when encoded straight to protobuf as
     fc.string({ unit: anyCharacter }).map((text) => `CAST(x'${Buffer.from(text).toString("hex")}' AS TEXT)`),
   );
   const check = (values: readonly string[]): void => expectSameBytes(`SELECT ${values.join()}`);
-  fc.assert(fc.property(fc.array(literal, { minLength: 1 }), check), { seed: 30, numRuns: 60 });
+  await fc.assert(fc.property(fc.array(literal, { minLength: 1 }), check), { seed: 30, numRuns: 60 });
 });

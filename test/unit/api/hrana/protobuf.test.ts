@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { protobufToJson, protobufToJsonInPieces } from "../../../../src/core/api/hrana/protobuf-decoder.ts";
 import { jsonToProtobuf, jsonToProtobufInPieces } from "../../../../src/core/api/hrana/protobuf-encoder.ts";
@@ -76,14 +76,14 @@ const spoken = fc.record({
 });
 
 describe("requests in protobuf", () => {
-  test("a protobuf request decodes to the equivalent JSON, even if another protobuf library encoded it", () => {
+  test("a protobuf request decodes to the equivalent JSON, even if another protobuf library encoded it", async () => {
     const cases = [
       [pipelineRequest, "PipelineReqBody", pipeline],
       [clientMessage, "ClientMsg", spoken],
     ] as const;
     for (const [message, name, arbitrary] of cases) {
       const library = messageOf(name);
-      fc.assert(
+      await fc.assert(
         fc.property(arbitrary, (json) => {
           const bytes = jsonToProtobuf(message, json);
           expect(jsonOf(message, bytes)).toEqual(json);
@@ -102,7 +102,7 @@ describe("requests in protobuf", () => {
   });
 
   test("a long protobuf request is decoded incrementally, with the same result and the same size limit", async () => {
-    const [one] = fc.sample(steps, { seed: 7, numRuns: 1 });
+    const [one] = await fc.sample(steps, { seed: 7, numRuns: 1 });
     const stmt = { sql: "é", args: [{ type: "integer", value: "7" }, { type: "null" }], named_args: [] };
     const long = { ...stmt, args: Array.from({ length: 50_000 }, (_, at) => ({ type: "integer", value: `${at}` })) };
     const many = Array.from({ length: 20_000 }, (_, at) => ({ condition: { type: "ok", step: at }, stmt }));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { BodyMemoryLimit, peek, readBody, useBody, useStream } from "../../../../src/core/api/http/body.ts";
 import { cacheOwners, hugeBodyBytes } from "../../../../src/core/base/mod.ts";
@@ -107,7 +107,7 @@ test("a request body's memory stays reserved until its handler has finished", as
 test("a chunked request body is read completely, whatever its expected length", async () => {
   const parts = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 10 });
   await fc.assert(
-    fc.asyncProperty(parts, fc.option(fc.nat(120)), async (chunks, expected) => {
+    fc.property(parts, fc.option(fc.nat(120)), async (chunks, expected) => {
       const whole = Uint8Array.from(chunks.flatMap((chunk) => [...chunk]));
       const stream = new ReadableStream<Uint8Array>({
         start(controller) {

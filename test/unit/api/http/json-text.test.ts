@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { compareByBytes, writeJson, writeString } from "../../../../src/core/api/http/json-text.ts";
 import { emptyEnvelope } from "../../../../src/core/api/http/statements.ts";
@@ -22,30 +22,30 @@ const reference = (text: string): string =>
   text.replace(/[<>&\u2028\u2029]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
 describe("the JSON writer", () => {
-  test("any value survives a round trip through the JSON writer and JSON.parse", () => {
-    fc.assert(
+  test("any value survives a round trip through the JSON writer and JSON.parse", async () => {
+    await fc.assert(
       fc.property(value, fc.boolean(), (any, pretty) => {
         expect(JSON.parse(writeJson(any, pretty))).toEqual(any);
       }),
     );
   });
-  test("compact JSON is a single line with <, > and & escaped", () => {
-    fc.assert(
+  test("compact JSON is a single line with <, > and & escaped", async () => {
+    await fc.assert(
       fc.property(value, (any) => {
         expect(writeJson(any, false)).not.toMatch(/[<>&\u2028\u2029\n\r]/);
       }),
     );
   });
-  test("the JSON writer matches JSON.stringify plus Go's escapes, both compact and pretty-printed", () => {
+  test("the JSON writer matches JSON.stringify plus Go's escapes, both compact and pretty-printed", async () => {
     const withoutObjects = fc.array(fc.oneof(fc.string({ unit: anyCharacter }), fc.integer(), fc.array(fc.integer())));
-    fc.assert(
+    await fc.assert(
       fc.property(withoutObjects, (any) => {
         expect(writeJson(any, false)).toBe(reference(JSON.stringify(any)));
         expect(writeJson(any, true)).toBe(reference(JSON.stringify(any, null, 4)));
       }),
     );
   });
-  test("compareByBytes orders JSON member names by their UTF-8 bytes", () => {
+  test("compareByBytes orders JSON member names by their UTF-8 bytes", async () => {
     const encoder = new TextEncoder();
     const compare = (left: Uint8Array, right: Uint8Array): number => {
       for (let i = 0; i < left.length && i < right.length; i++) {
@@ -55,7 +55,7 @@ describe("the JSON writer", () => {
       return left.length - right.length;
     };
     const text = fc.string({ unit: anyCharacter });
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (left, right) => {
         expect(Math.sign(compareByBytes(left, right))).toBe(
           Math.sign(compare(encoder.encode(left), encoder.encode(right))),

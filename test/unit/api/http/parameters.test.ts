@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Parameters, parseParameters } from "../../../../src/core/api/http/parameters.ts";
 import { parseQueryString } from "../../../../src/core/api/http/query-string.ts";
@@ -52,9 +52,9 @@ describe("query string parsing", () => {
     expect(fault(query)).toBe(message);
   });
 
-  test("the query string parser decodes percent-encoded parameters, and keeps the first value of each name", () => {
+  test("the query string parser decodes percent-encoded parameters, and keeps the first value of each name", async () => {
     const text = fc.string({ unit: anyCharacter, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(text, text), { maxLength: 6 }), fc.boolean(), (pairs, form) => {
         const encode = (part: string): string =>
           form ? encodeURIComponent(part).replaceAll("%20", "+") : encodeURIComponent(part);
@@ -66,8 +66,8 @@ describe("query string parsing", () => {
     );
   });
 
-  test("the query string parser rejects exactly the strings with a semicolon or an invalid escape", () => {
-    fc.assert(
+  test("the query string parser rejects exactly the strings with a semicolon or an invalid escape", async () => {
+    await fc.assert(
       fc.property(fc.stringMatching(/^[a-c=&;%+0-9A-F]{0,24}$/), (query) => {
         const result = parseQueryString(query);
         if (!result.ok) {

@@ -1,3 +1,4 @@
+import { randomFillSync } from "node:crypto";
 import type { AnsweredRequest, HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import { type App, createApp } from "../../../../src/core/api/routes/mod.ts";
 import { type Authorizer, Revocations } from "../../../../src/core/auth/mod.ts";
@@ -108,7 +109,7 @@ export class FakeNode {
       userOf: () => null,
       takesTokens: false,
       takesPasswords: true,
-      entropy: { fill: (bytes) => void crypto.getRandomValues(bytes) },
+      entropy: { fill: (bytes) => void randomFillSync(bytes) },
       bodyBytesMax: 1_000_000,
       bodiesBytesMax: 4_000_000,
       temporaryFiles: {

@@ -1,6 +1,7 @@
 import { serve } from "@hono/node-server";
 import { getConnInfo } from "@hono/node-server/conninfo";
 import { Hono } from "hono";
+import { mount } from "hono/mount";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import type { AnsweredRequest } from "../../../../src/core/api/http/mod.ts";
 import type { NodeReport } from "../../../../src/core/service/mod.ts";
@@ -25,7 +26,7 @@ const secured = new FakeNode({}, { authorizer: listAuthorizer });
 const host = new Hono()
   .get("/own", (c) => c.text("the host's"))
   .route("/route", byRoute.app)
-  .mount("/mount", byMount.app.fetch)
+  .all("/mount/*", mount(byMount.app.fetch))
   .route("/secured", secured.app)
   .route("/:tenant/sql", byRoute.app)
   .get("/route/own", (c) => c.text("the host's, beside the app's"));

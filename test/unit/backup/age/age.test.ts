@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { generateHybridIdentity, generateIdentity, identityToRecipient } from "age-encryption";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   DecryptionError,
@@ -82,7 +82,7 @@ test("backup decryption rejects an endless age header after 1 MiB, but accepts o
 test("a modified or truncated age file never decrypts", async () => {
   const offsets = fc.oneof(fc.integer({ min: 22, max: 300 }), fc.integer({ min: 22, max: encrypted.length - 1 }));
   await fc.assert(
-    fc.asyncProperty(offsets, fc.boolean(), async (at, isCut) => {
+    fc.property(offsets, fc.boolean(), async (at, isCut) => {
       const damaged = isCut ? encrypted.subarray(0, at) : encrypted.with(at, encrypted.readUInt8(at) ^ 1);
       parseLabel(damaged.subarray(0, 300));
       await expect(bytesOf(identity.decrypted(streamOf(damaged), "f"))).rejects.toThrow(DecryptionError);
@@ -126,7 +126,7 @@ test("backup encryption reads its source stream only on demand, and cancels it w
 
 test("the plaintext metadata of an encrypted backup can be read from the file's first bytes without the key", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 300, size: "max" }), fc.nat(300), async (label, wanted) => {
+    fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), fc.nat(300), async (label, wanted) => {
       const file = await bytesOf(recipients.encrypt(streamOf(plain.subarray(0, 9)), label));
       expect(parseLabel(file)).toEqual({ recipientsId: recipients.id, bytes: label });
       expect(parseLabel(file.subarray(0, labelEndAt(wanted)))?.bytes.slice(0, wanted)).toEqual(label.slice(0, wanted));

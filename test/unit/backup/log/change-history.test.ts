@@ -34,9 +34,9 @@ test("the log shipper's history counts every page as changed after a database is
   expect(history.since(versionAt(2).checksum)?.isEmpty).toBe(true);
 });
 
-test("under any memory limit, the log shipper's history returns either all pages changed since a version or null", () => {
+test("under any memory limit, the log shipper's history returns either all pages changed since a version or null", async () => {
   const step = record({ pages: array(integer({ min: 1, max: 900 }), { minLength: 1 }), afterMs: nat(12_000) });
-  assert(
+  await assert(
     property(array(step), nat(20_000), (steps, memoryBytesMax) => {
       const history = new ChangeHistory(versionAt(0), memoryBytesMax);
       let nowMs = 0;

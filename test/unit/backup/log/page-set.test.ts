@@ -4,8 +4,8 @@ import { PageSet } from "../../../../src/core/backup/log/page-set.ts";
 
 const pgno = integer({ min: 1, max: 20_000 });
 
-test("the backup's set of changed pages yields each page once, in order, up to the last page of the database", () => {
-  assert(
+test("the backup's set of changed pages yields each page once, in order, up to the last page of the database", async () => {
+  await assert(
     property(array(array(pgno)), pgno, integer({ min: 1, max: 50 }), (added, pageCount, countMax) => {
       const set = new PageSet();
       for (const pgnos of added) {
@@ -22,8 +22,8 @@ test("the backup's set of changed pages yields each page once, in order, up to t
   );
 });
 
-test("once the backup's set of changed pages covers all pages, it still does after more pages are added", () => {
-  assert(
+test("once the backup's set of changed pages covers all pages, it still does after more pages are added", async () => {
+  await assert(
     property(tuple(array(pgno), boolean()), ([pgnos, comesFirst]) => {
       const [set, all] = [new PageSet(), new PageSet()];
       all.add("all");

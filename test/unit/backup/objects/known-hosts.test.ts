@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { findHostKeys, knownName } from "../../../../src/core/backup/objects/sftp-login.ts";
 
@@ -33,7 +33,7 @@ test.each([
 
 test("the known_hosts lookup finds a host's key among arbitrary other lines", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.string()), fc.domain(), fc.array(fc.string()), async (before, host, after) => {
+    fc.property(fc.array(fc.string()), fc.domain(), fc.array(fc.string()), async (before, host, after) => {
       const text = [...before, `${host} ssh-ed25519 AAAA`, ...after].join("\n");
       const found = await findHostKeys(text, host);
       expect(found).toContainEqual({ type: "ssh-ed25519", key: "AAAA", isRevoked: false });

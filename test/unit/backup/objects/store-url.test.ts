@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { openStoreUrl, type ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
 import { StoreHarness, sourcesOf } from "./store-harness.ts";
@@ -126,10 +126,10 @@ test.each([
   expect(harness.asked[0]?.headers.authorization).toContain(`Credential=${id}/`);
 });
 
-test("a password in a backup URL never appears in an error message or a display name", () => {
+test("a password in a backup URL never appears in an error message or a display name", async () => {
   const secret = "tiger";
   const part = fc.constantFrom("", "/", "?", "#", "@", ":", "%", "%zz", "12", " ", "&", "=");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom("sftp", "s3", "file"), part, part, (scheme, before, after) => {
       const place = openStoreUrl(`${scheme}://u:${before}${secret}${after}@h/d`, sourcesOf(new StoreHarness([])));
       expect(place.ok ? place.value.name : place.error).not.toContain(secret);

@@ -7,8 +7,7 @@ import { streamOf, textOf } from "../../api/routes/fake-node.ts";
 const noise = Uint8Array.from({ length: 65_536 }, (_, i) => Math.imul(i ^ (i >>> 3), 0x9e37_79b1) >>> 11);
 
 function gunzip(stream: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
-  const { readable, writable } = new DecompressionStream("gzip");
-  return stream.pipeThrough({ readable, writable });
+  return (stream as ReadableStream<Uint8Array<ArrayBuffer>>).pipeThrough(new DecompressionStream("gzip"));
 }
 
 /** Streams noise without end, or fails after `failAfter` chunks. */

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { upSection } from "../../../../src/core/cli/migrate/sections.ts";
 import { codeOf, tokensOf } from "../../../../src/core/sql/words/mod.ts";
@@ -33,9 +33,9 @@ const section = fc.array(statement, { minLength: 1, maxLength: 4 }).map((list) =
 const tokensWithLines = (sql: string): readonly string[] =>
   tokensOf(sql).map(({ text, start }) => `${sql.slice(0, start).split("\n").length}: ${text}`);
 
-test("exactly the tokens of the up section remain, on their lines", () => {
+test("exactly the tokens of the up section remain, on their lines", async () => {
   const layout = fc.record({ isDownFirst: fc.boolean(), lineEnd: fc.constantFrom("\n", "\r\n", " \t\n\n") });
-  fc.assert(
+  await fc.assert(
     fc.property(markers, section, section, layout, ([upMarker, downMarker], up, down, { isDownFirst, lineEnd }) => {
       const undo = `${downMarker}\n${down}\n`;
       const before = isDownFirst && upMarker !== "" ? `${undo}${upMarker}\n` : `${upMarker}\n`;
@@ -49,9 +49,9 @@ test("exactly the tokens of the up section remain, on their lines", () => {
   );
 });
 
-test("a file without markers stays as it is", () => {
+test("a file without markers stays as it is", async () => {
   const header = fc.constantFrom("", "-- Rollback: DROP TABLE a\n", "-- Down:\n-- DROP TABLE b\nCREATE TABLE b(x);\n");
-  fc.assert(
+  await fc.assert(
     fc.property(header, section, (start, rest) => {
       expect(upSection(start + rest)).toMatchObject({ sql: start + rest, refusal: null });
     }),

@@ -1,5 +1,5 @@
 import { PassThrough } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { StatementInput } from "../../../../src/core/cli/shell/statement-input.ts";
 import { splitScript, withLineFeeds } from "../../../../src/core/cli/shell/statement-lines.ts";
@@ -76,7 +76,7 @@ async function expectStatements(
 
 test("statements with semicolons stay whole, whatever lies between their tokens and wherever the pipe pauses", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(spreadStatement, { minLength: 1 }), gap, offsets, (statements, space, pauses) =>
+    fc.property(fc.array(spreadStatement, { minLength: 1 }), gap, offsets, (statements, space, pauses) =>
       expectStatements(statements.map((sql) => `${sql};`).join(space), pauses, statements),
     ),
     { seed: 1, numRuns: 500 },
@@ -86,7 +86,7 @@ test("statements with semicolons stay whole, whatever lies between their tokens 
 test("statements and commands without semicolons end with their lines", async () => {
   const line = fc.constantFrom(...sampleStatements, "SELECT * FROM t", ".tables", ".mode csv", ".timer on");
   await fc.assert(
-    fc.asyncProperty(fc.array(line, { minLength: 1 }), fc.constantFrom(...lineEnds), offsets, (lines, end, pauses) =>
+    fc.property(fc.array(line, { minLength: 1 }), fc.constantFrom(...lineEnds), offsets, (lines, end, pauses) =>
       expectStatements(lines.join(end.replace("*/ ", "*/\n")), pauses, lines),
     ),
     { seed: 1, numRuns: 500 },

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { StatementLines, splitScript } from "../../../../src/core/cli/shell/statement-lines.ts";
 import { statementsOf } from "../../../../src/core/cli/shell/statement-text.ts";
@@ -20,9 +20,9 @@ const statement = fc.constantFrom(
   `${trigger} DELETE FROM u; /* ; */ END`,
 );
 
-test("the shell splits a script into its statements, ignoring semicolons in quotes, comments and triggers", () => {
+test("the shell splits a script into its statements, ignoring semicolons in quotes, comments and triggers", async () => {
   const separator = fc.constantFrom(";", " ;\n", ";;", "; /* nothing */ ;");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement), separator, (statements, between) => {
       expect(statementsOf(statements.join(between))).toEqual(statements);
       expect(isOpen(statements.join(between))).toBe(false);

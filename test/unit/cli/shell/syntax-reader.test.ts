@@ -1,5 +1,5 @@
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SyntaxReader } from "../../../../src/core/cli/shell/syntax-reader.ts";
 import { eachToken } from "../../../../src/core/sql/words/mod.ts";
@@ -34,12 +34,12 @@ test.each(sampleStatements)("the shell agrees with SQLite on which beginnings of
   }
 });
 
-test("the shell's grammar accepts each mutated statement that SQLite accepts", () => {
+test("the shell's grammar accepts each mutated statement that SQLite accepts", async () => {
   const sample = fc.constantFrom(
     ...sampleStatements.filter((sql) => !sql.includes(" ; ")).map((sql) => sql.split(" ")),
   );
   let validCount = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(sample, fc.nat(), fc.nat(3), sample, fc.nat(), fc.nat(3), (tokens, at, removed, donor, from, added) => {
       const graft = donor.slice(from % donor.length).slice(0, added);
       const sql = tokens.toSpliced(at % (tokens.length + 1), removed, ...graft).join(" ");

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { searchedNames } from "../../../../src/core/cluster/discovery/dns-addresses.ts";
 import { DiscoveryHarness } from "./discovery-harness.ts";
@@ -15,9 +15,9 @@ test.each([
   expect(searchedNames(name, text, hostname)).toEqual(names);
 });
 
-test("for any resolv.conf, the DNS search list has the name itself once, and only absolute names", () => {
+test("for any resolv.conf, the DNS search list has the name itself once, and only absolute names", async () => {
   const word = fc.constantFrom("search", "domain", "options", "ndots:2", "ndots:x", "x", "y.", ".", "#", "\n", "\r\n");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word), (words) => {
       const names = searchedNames("a.b", words.join(" "), "pod");
       expect(names.filter((name) => name === "a.b.")).toHaveLength(1);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { chooseSuccessor, FullLeader } from "../../../../src/core/cluster/membership/full-leader.ts";
@@ -21,8 +21,8 @@ test.each([
   expect(chooseSuccessor(roomsOf(sizes), voters, ownBytes)).toBe(successor);
 });
 
-test("the successor of a leader with a full disk doesn't hand over again while free space is unchanged", () => {
-  fc.assert(
+test("the successor of a leader with a full disk doesn't hand over again while free space is unchanged", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(9), { minLength: 1, maxLength: 7 }), (sizes) => {
       const rooms = roomsOf(sizes);
       const after = (leader: string): string | null =>

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nodeId } from "../../../../src/core/base/mod.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../../../src/core/cluster/replication/membership-codec.ts";
@@ -11,8 +11,8 @@ const member = fc.record({
   voter: fc.boolean(),
 });
 
-test("any cluster configuration survives encoding and decoding", () => {
-  fc.assert(
+test("any cluster configuration survives encoding and decoding", async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(member, { selector: ({ id }) => id, maxLength: 9 }),
       fc.string(),
@@ -26,8 +26,8 @@ test("any cluster configuration survives encoding and decoding", () => {
   );
 });
 
-test("decoding arbitrary bytes as a cluster configuration returns an error without throwing", () => {
-  fc.assert(
+test("decoding arbitrary bytes as a cluster configuration returns an error without throwing", async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.uint8Array(),

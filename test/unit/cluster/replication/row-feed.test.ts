@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { equalBytes, type LogIndex, logIndex, nodeId } from "../../../../src/core/base/mod.ts";
 import { RowFeed, type RowFeedHost } from "../../../../src/core/cluster/replication/row-feed.ts";
@@ -181,7 +181,7 @@ describe("a reader of row changes", () => {
 
   test("the change feed returns every row change from a peer, the on-disk archive and memory, during concurrent writes", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.tuple(...[0, 1, 2].map(() => fc.array(entry, { minLength: 1, maxLength: 12 }))),
         async ([before = [], after = [], late = []]) => {
           const cluster = new Cluster();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, nodeId } from "../../../../src/core/base/mod.ts";
 import {
@@ -41,8 +41,8 @@ test("a cluster configuration sorts its members, and rejects duplicate and empty
   expect(configuration([member("")])).toEqual({ ok: false, error: "a member has an empty id" });
 });
 
-test("any sequence of membership changes keeps members sorted and unique, keeps a voter, and changes one voter at a time", () => {
-  fc.assert(
+test("any sequence of membership changes keeps members sorted and unique, keeps a voter, and changes one voter at a time", async () => {
+  await fc.assert(
     fc.property(fc.array(changeArbitrary, { maxLength: 20 }), (changes) => {
       let before = first();
       for (const change of changes) {
@@ -64,8 +64,8 @@ test("any sequence of membership changes keeps members sorted and unique, keeps 
 });
 
 // Thesis §4.1, Figure 4.3: majorities overlap if one server changes at a time.
-test("the majorities before and after a membership change always overlap", () => {
-  fc.assert(
+test("the majorities before and after a membership change always overlap", async () => {
+  await fc.assert(
     fc.property(fc.array(changeArbitrary, { maxLength: 12 }), (changes) => {
       let before = first();
       for (const change of changes) {
@@ -94,13 +94,13 @@ test("a node still counts as the only voter after a non-voter is added", () => {
   expect(added.ok && isOnlyVoter(added.value, nodeId("b"))).toBe(false);
 });
 
-test("the configuration history returns the configuration at each index across appends, truncations and compactions", () => {
+test("the configuration history returns the configuration at each index across appends, truncations and compactions", async () => {
   type Step = { readonly type: "append" | "cut" | "drop"; readonly by: number };
   const step: fc.Arbitrary<Step> = fc.record({
     type: fc.constantFrom("append", "cut", "drop"),
     by: fc.integer({ min: 1, max: 5 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const held = (index: number) => ({ index: logIndex(index), configuration: first() });
       const origin = held(0);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import { lastOf, rangeError, rangeFrom } from "../../../../src/core/consensus/metadata/entry-range.ts";
@@ -54,8 +54,8 @@ function play(steps: readonly Step[], check: (log: LogMetadata, model: Model) =>
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
 
-test("log metadata returns the term of every entry across appends, truncations and compactions", () => {
-  fc.assert(
+test("log metadata returns the term of every entry across appends, truncations and compactions", async () => {
+  await fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 30 }), (steps) => {
       play(steps, (log, { base, terms }) => {
         expect(log.base).toEqual({ index: base, term: terms[base] });
@@ -68,8 +68,8 @@ test("log metadata returns the term of every entry across appends, truncations a
   );
 });
 
-test("log metadata finds the last entry up to a given index whose term is at most a given term", () => {
-  fc.assert(
+test("log metadata finds the last entry up to a given index whose term is at most a given term", async () => {
+  await fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 20 }), fc.nat(40), fc.nat(30), (steps, index, of) => {
       play(steps, (log, { base, terms }) => {
         let expected = Math.min(index, terms.length - 1);
@@ -83,9 +83,9 @@ test("log metadata finds the last entry up to a given index whose term is at mos
   );
 });
 
-test("a slice of the log respects its entry and byte limits, but always has at least one entry", () => {
+test("a slice of the log respects its entry and byte limits, but always has at least one entry", async () => {
   const bounds = fc.record({ entries: fc.integer({ min: 1, max: 7 }), bytes: fc.integer({ min: 1, max: 40 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 20 }), bounds, (steps, { entries, bytes }) => {
       play(steps, (log, model) => {
         for (let first = model.base + 1; first < model.terms.length; first++) {
@@ -107,13 +107,13 @@ test("a slice of the log respects its entry and byte limits, but always has at l
   );
 });
 
-test("log metadata finds the first received entry that is missing from the log or conflicts with it", () => {
+test("log metadata finds the first received entry that is missing from the log or conflicts with it", async () => {
   const cases = fc.record({
     terms: fc.array(fc.nat(2), { minLength: 1, maxLength: 12 }),
     at: fc.nat(12),
     tail: fc.array(fc.nat(2), { maxLength: 8 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(cases, ({ terms, at, tail }) => {
       let of = 1;
       const own = terms.map((rise) => (of += rise));
@@ -131,8 +131,8 @@ test("log metadata finds the first received entry that is missing from the log o
   );
 });
 
-test("slicing a range of log entries from an index keeps the terms and sizes of the remaining entries", () => {
-  fc.assert(
+test("slicing a range of log entries from an index keeps the terms and sizes of the remaining entries", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(2), { maxLength: 12 }), fc.nat(12), (rises, skipped) => {
       let of = 1;
       const terms = rises.map((rise) => (of += rise));

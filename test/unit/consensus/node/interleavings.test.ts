@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { logIndex, type RequestId } from "../../../../src/core/base/mod.ts";
 import type { ReadLevel } from "../../../../src/core/consensus/node/mod.ts";
@@ -226,8 +226,8 @@ class WatchedSimulation {
 }
 
 describe("random event interleavings on a single node", () => {
-  test("under any event order, a single node completes each request once, orders its writes and keeps pinned snapshots", () => {
-    fc.assert(
+  test("under any event order, a single node completes each request once, orders its writes and keeps pinned snapshots", async () => {
+    await fc.assert(
       fc.property(fc.array(move, { maxLength: 120 }), (moves) => {
         const watched = new WatchedSimulation();
         for (const one of moves) watched.do(one);

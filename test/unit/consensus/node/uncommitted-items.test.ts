@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex } from "../../../../src/core/base/mod.ts";
 import { UncommittedItems } from "../../../../src/core/consensus/node/mod.ts";
@@ -46,8 +46,8 @@ const job = fc.oneof(
   fc.record({ type: fc.constant("cut" as const), back: fc.nat(5) }),
 );
 
-test("the data buffered for uncommitted entries ends up matching the log, however late the storage engine reports", () => {
-  fc.assert(
+test("the data buffered for uncommitted entries ends up matching the log, however late the storage engine reports", async () => {
+  await fc.assert(
     fc.property(fc.array(job, { maxLength: 30 }), fc.array(fc.nat(3), { maxLength: 60 }), (jobs, delays) => {
       const ahead = new UncommittedItems<{ index: LogIndex; job: number }>();
       const log: { index: LogIndex; job: number }[] = [];

@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, nodeId, requestId } from "../../../../src/core/base/mod.ts";
 import { checkRaftOptions, defaultRaftOptions } from "../../../../src/core/consensus/raft/interface.ts";
 import { Progress, ReadQueue, Window } from "../../../../src/core/consensus/raft/progress.ts";
 
-test("the replication window tracks the count and bytes of unacknowledged messages", () => {
+test("the replication window tracks the count and bytes of unacknowledged messages", async () => {
   const step = fc.oneof(fc.record({ add: fc.integer({ min: 0, max: 50 }) }), fc.record({ free: fc.nat(5) }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), fc.integer({ min: 1, max: 8 }), (steps, messagesMax) => {
       const window = new Window(messagesMax, 100);
       let model: { last: number; bytes: number }[] = [];
@@ -30,9 +30,9 @@ test("the replication window tracks the count and bytes of unacknowledged messag
   );
 });
 
-test("a follower's matchIndex never decreases and stays below nextIndex, for any sequence of responses", () => {
+test("a follower's matchIndex never decreases and stays below nextIndex, for any sequence of responses", async () => {
   const answer = fc.record({ match: fc.nat(20), next: fc.constantFrom("probe", "replicate", "none") });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(answer, { maxLength: 30 }), (answers) => {
       const progress = new Progress(logIndex(5), 0, { ...defaultRaftOptions, id: nodeId("n") });
       let highest = 0;

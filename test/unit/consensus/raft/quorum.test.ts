@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, type NodeId, nodeId } from "../../../../src/core/base/mod.ts";
 import { hasMajority, heldByMajority, majorityOf, tally } from "../../../../src/core/consensus/raft/progress.ts";
@@ -17,8 +17,8 @@ test.each([
   expect(majorityOf(count)).toBe(majority);
 });
 
-test("the quorum size is the smallest for which any two quorums overlap", () => {
-  fc.assert(
+test("the quorum size is the smallest for which any two quorums overlap", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), (count) => {
       expect(majorityOf(count) * 2).toBeGreaterThan(count);
       expect((majorityOf(count) - 1) * 2).toBeLessThanOrEqual(count);
@@ -32,8 +32,8 @@ test("an empty set of voters never has a majority", () => {
   expect(tally([], new Map())).toBe("lost");
 });
 
-test("the quorum index is the highest log index that more than half of the voters have", () => {
-  fc.assert(
+test("the quorum index is the highest log index that more than half of the voters have", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (held) => {
       const index = heldByMajority(held.map(logIndex));
       const having = (at: number): number => held.filter((one) => one >= at).length;
@@ -43,9 +43,9 @@ test("the quorum index is the highest log index that more than half of the voter
   );
 });
 
-test("an election is won with a majority, lost once a majority is impossible, and undecided until then", () => {
+test("an election is won with a majority, lost once a majority is impossible, and undecided until then", async () => {
   const answer = fc.constantFrom(true, false, null);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(answer, { minLength: 1, maxLength: 9 }), (answers) => {
       const all = voters(answers.length);
       const votes = new Map<NodeId, boolean>([[nodeId("stranger"), true]]);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createHasher, joinBytes, nodeId } from "../../../../src/core/base/mod.ts";
 import { GuestConnection } from "../../../../src/core/peers/transport/mod.ts";
@@ -103,5 +103,5 @@ test("no sequence of frames throws, or holds memory after the connection has end
     await time.pass(0);
     expect(connection.heldBytes).toBe(0);
   };
-  await fc.assert(fc.asyncProperty(fc.nat(), feed), { numRuns: 300 });
+  await fc.assert(fc.property(fc.nat(), feed), { numRuns: 300 });
 });

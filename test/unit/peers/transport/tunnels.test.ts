@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { outboundAddress } from "../../../../src/core/base/mod.ts";
 import { decodeTunnelFrame, encodeTunnelFrame } from "../../../../src/core/peers/wire/mod.ts";
@@ -162,9 +162,9 @@ test.each(["its-directory", undefined])(
   },
 );
 
-test("the head of a tunnel frame is either refused or is exactly what the decoded frame encodes to", () => {
+test("the head of a tunnel frame is either refused or is exactly what the decoded frame encodes to", async () => {
   const almostValid = fc.tuple(fc.constantFrom("open", "data", "close", "ping", "pong", "other"), fc.integer());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(almostValid, fc.anything()), (head) => {
       const decoded = decodeTunnelFrame(head);
       if (decoded.ok) expect(encodeTunnelFrame(decoded.value)).toEqual(head);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import {
@@ -36,8 +36,8 @@ const placed = (bytes: Uint8Array, at: number): Uint8Array => {
   return buffer.subarray(at, at + bytes.length);
 };
 
-test("batches of RPCs and replies survive encoding, and are rejected if the body length doesn't match", () => {
-  fc.assert(
+test("batches of RPCs and replies survive encoding, and are rejected if the body length doesn't match", async () => {
+  await fc.assert(
     fc.property(calls, answers, fc.nat(9), fc.integer({ min: 1 }), (some, told, at, more) => {
       const packed = placed(packCalls(some), at);
       expect(unpackCalls(packed, sum(some))).toEqual({ ok: true, value: some });
@@ -66,8 +66,8 @@ test("the frame of an RPC batch carries the fields that its calls share", () => 
   });
 });
 
-test("a malformed RPC batch is rejected without an exception", () => {
-  fc.assert(
+test("a malformed RPC batch is rejected without an exception", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(1000), (bytes, tailBytes) => {
       for (const read of [unpackCalls(bytes, tailBytes), unpackReplies(bytes, tailBytes)]) {
         if (read.ok)

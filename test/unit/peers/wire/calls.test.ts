@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { databaseIdentity, leaseId, logIndex, nodeId, resultLimitMax, term } from "../../../../src/core/base/mod.ts";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
@@ -310,8 +310,8 @@ test("a caller says that its wait can be extended in a field that older leaders 
   expect(readArguments("databases", overTheWire(marked))).toMatchObject({ value: { isExtensible: true } });
 });
 
-test("malformed RPC arguments are rejected without an exception", () => {
-  fc.assert(
+test("malformed RPC arguments are rejected without an exception", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(...Object.keys(argumentExamples).filter(isCallName)),
       fc.anything(),
@@ -353,8 +353,8 @@ test("every type of RPC frame survives encoding and decoding", () => {
   }
 });
 
-test("a malformed RPC frame is rejected", () => {
-  fc.assert(
+test("a malformed RPC frame is rejected", async () => {
+  await fc.assert(
     fc.property(
       fc.anything(),
       fc.array(fc.oneof(fc.nat(13), fc.anything({ maxDepth: 1 })), { maxLength: 8 }),
@@ -384,7 +384,7 @@ test("peer handshake messages survive encoding and decoding", () => {
   }
 });
 
-test("a peer handshake with another protocol version is rejected with the version mismatch as its reason", () => {
+test("a peer handshake with another protocol version is rejected with the version mismatch as its reason", async () => {
   expect(decodeHello([wireVersion + 1, "raft", "more", "fields", 1])).toEqual({
     ok: false,
     error: { reason: `speaks version ${wireVersion} of the protocol, not ${wireVersion + 1}`, isOurs: true },
@@ -397,7 +397,7 @@ test("a peer handshake with another protocol version is rejected with the versio
     ok: false,
     error: `speaks version ${wireVersion + 1} of the protocol`,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything(), (head) => {
       const hello = decodeHello(head);
       expect(hello.ok).toBe(false);
@@ -406,8 +406,8 @@ test("a peer handshake with another protocol version is rejected with the versio
   );
 });
 
-test("the peer protocol's preamble is recognized across chunks, and rejected at its first wrong byte", () => {
-  fc.assert(
+test("the peer protocol's preamble is recognized across chunks, and rejected at its first wrong byte", async () => {
+  await fc.assert(
     fc.property(fc.nat(preamble.length), fc.nat(preamble.length - 1), (at, wrong) => {
       const seen = matchPreamble(0, preamble.subarray(0, at));
       expect(seen).toBe(at);

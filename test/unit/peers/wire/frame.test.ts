@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createHasher } from "../../../../src/core/base/mod.ts";
 import {
@@ -68,8 +68,8 @@ const tails = fc.oneof(
 );
 const manyFrames = fc.array(fc.tuple(heads, tails), { minLength: 1, maxLength: 12 });
 
-test("wire frames decode correctly however the byte stream is split into chunks", () => {
-  fc.assert(
+test("wire frames decode correctly however the byte stream is split into chunks", async () => {
+  await fc.assert(
     fc.property(manyFrames, fc.array(fc.nat(), { maxLength: 40 }), (frames, cuts) => {
       const bytes = written(frames);
       const reader = new FrameReader(hasher, frameBytesMax);
@@ -92,8 +92,8 @@ test("wire frames decode correctly when they arrive one byte at a time", () => {
   expect(readAll(reader, chunks)).toEqual(frames.map(([head, tail]) => ({ head, tail: digest(tail) })));
 });
 
-test("the frame reader returns neither a frame with a flipped bit nor any later frame", () => {
-  fc.assert(
+test("the frame reader returns neither a frame with a flipped bit nor any later frame", async () => {
+  await fc.assert(
     fc.property(manyFrames, fc.nat(), fc.array(fc.nat(), { maxLength: 10 }), (frames, bit, cuts) => {
       const bytes = written(frames);
       const at = Math.floor(bit / 8) % bytes.length;
@@ -113,8 +113,8 @@ test("the frame reader returns neither a frame with a flipped bit nor any later 
   );
 });
 
-test("the frame reader neither throws nor returns a frame for random bytes", () => {
-  fc.assert(
+test("the frame reader neither throws nor returns a frame for random bytes", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 10 }), (chunks) => {
       expect(readAll(new FrameReader(hasher, 4096), chunks)).toEqual([]);
     }),
@@ -128,8 +128,8 @@ test("the frame reader rejects an oversized frame from its header alone", () => 
   expect(reader.fault).toBe("a frame that is too long");
 });
 
-test("a frame header that is not valid MessagePack returns an error instead of throwing", () => {
-  fc.assert(
+test("a frame header that is not valid MessagePack returns an error instead of throwing", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       const unpacked = unpackHead(bytes);
       if (!unpacked.ok) expect(unpacked.error).toBe("a frame header that is not valid MessagePack");

@@ -1,5 +1,5 @@
 /** Raft messages of every kind for fast-check. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type LogIndex, logIndex, type NodeId, nodeId, type Term, term } from "../../../../src/core/base/mod.ts";
 import {
   type Configuration,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { rangeError } from "../../../../src/core/consensus/raft/mod.ts";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
@@ -11,8 +11,8 @@ const overTheWire = (head: HeadValue): unknown => {
   return unpacked.value;
 };
 
-test("every Raft message survives encoding and decoding", () => {
-  fc.assert(
+test("every Raft message survives encoding and decoding", async () => {
+  await fc.assert(
     fc.property(carried, ({ message, images }) => {
       const decoded = decodeMessage(overTheWire(encodeMessage(message, images)));
       expect(decoded).toEqual({ ok: true, value: { message, images } });
@@ -21,12 +21,12 @@ test("every Raft message survives encoding and decoding", () => {
   );
 });
 
-test("a Raft message with any field replaced is rejected or decodes as a valid message, and never throws", () => {
+test("a Raft message with any field replaced is rejected or decodes as a valid message, and never throws", async () => {
   const values = fc.oneof(
     fc.anything({ maxDepth: 2 }),
     fc.constantFrom(-1, 1.5, Number.NaN, 2 ** 53, "", null, undefined, {}, [], [[]], 2 ** 53 - 1),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       carried,
       fc.array(fc.nat(12), { minLength: 1, maxLength: 3 }),
@@ -51,8 +51,8 @@ test("a Raft message with any field replaced is rejected or decodes as a valid m
   );
 });
 
-test("a Raft message with a missing or extra field is rejected", () => {
-  fc.assert(
+test("a Raft message with a missing or extra field is rejected", async () => {
+  await fc.assert(
     fc.property(carried, ({ message, images }) => {
       const head = encodeMessage(message, images);
       if (!Array.isArray(head)) throw new Error("heads are arrays");
@@ -62,8 +62,8 @@ test("a Raft message with a missing or extra field is rejected", () => {
   );
 });
 
-test("an arbitrary value is rejected as a Raft message", () => {
-  fc.assert(
+test("an arbitrary value is rejected as a Raft message", async () => {
+  await fc.assert(
     fc.property(fc.anything(), (head) => {
       expect(decodeMessage(head).ok).toBe(false);
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import {
@@ -36,8 +36,8 @@ function isSafe(bytes: Uint8Array): boolean {
   return unpacked.ok && isPlain(unpacked.value);
 }
 
-test("every encoded header is plain, but no part of it is", () => {
-  fc.assert(
+test("every encoded header is plain, but no part of it is", async () => {
+  await fc.assert(
     fc.property(heads, fc.nat(), (head, cut) => {
       const bytes = packHead(head);
       return isPlainHead(bytes) && !isPlainHead(bytes.subarray(0, cut % bytes.length));
@@ -46,10 +46,10 @@ test("every encoded header is plain, but no part of it is", () => {
   );
 });
 
-test("msgpackr reads whatever passes as plain to its end, and finds no map or extension", () => {
+test("msgpackr reads whatever passes as plain to its end, and finds no map or extension", async () => {
   const tagged = Array.from({ length: 256 * 40 }, (_, nth) => new Uint8Array(1 + (nth >> 8)).fill(nth & 255, 0, 1));
   expect(tagged.filter((bytes) => !isSafe(bytes))).toEqual([]);
-  fc.assert(
+  await fc.assert(
     fc.property(heads, fc.nat(60), fc.nat(255), (head, at, byte) =>
       isSafe(new Uint8Array(packHead(head)).fill(byte, at, at + 1)),
     ),
@@ -71,8 +71,8 @@ test("a header with too many or too deeply nested values is not plain", () => {
   expect(isPlainHead(Uint8Array.of(0xdd, 255, 255, 255, 255))).toBe(false);
 });
 
-test("no header makes the decoders of hellos, call frames and groups throw", () => {
-  fc.assert(
+test("no header makes the decoders of hellos, call frames and groups throw", async () => {
+  await fc.assert(
     fc.property(fc.nat(14), heads, fc.uint8Array({ minLength: 40, maxLength: 41 }), (code, head, group) => {
       decodeCallFrame([code, ...head]);
       decodeCallFrame([code, 1, ...head]);
@@ -89,8 +89,8 @@ test("a hello may have further fields, but no version that could forge a line of
   expect(decodeGuestHello(encodeGuestHello({ ...hello, version: "1\n" })).ok).toBe(false);
 });
 
-test("damaged arguments are either refused, or can be passed on to the leader", () => {
-  fc.assert(
+test("damaged arguments are either refused, or can be passed on to the leader", async () => {
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const rng = new Rng(seed, "arguments");
       return falseCalls(rng, { term: 2, index: 9, baton: "" }).every(({ name, args }) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { databaseIdentity, logIndex } from "../../../../src/core/base/mod.ts";
 import { type CallArguments, readArguments, writeArguments } from "../../../../src/core/peers/wire/mod.ts";
@@ -72,7 +72,7 @@ test("a forward ID belongs to one tenant, whatever that is called", () => {
   expect(idIn("acme", 7)).not.toBe(idIn("acme", 8));
 });
 
-test("the leader gets bounded timeouts and no hidden option through a follower", () => {
+test("the leader gets bounded timeouts and no hidden option through a follower", async () => {
   const relay = (seed: number): void => {
     const calls = falseCalls(new Rng(seed, "statements"), { term: 2, index: 9, baton: "" });
     for (const name of ["statements", "pipeline", "databases", "once", "import"] as const) {
@@ -85,5 +85,5 @@ test("the leader gets bounded timeouts and no hidden option through a follower",
       expect([timeoutMs, options.dbTimeoutMs].every((ms) => ms >= 0 && ms < 2 ** 31)).toBe(true);
     }
   };
-  fc.assert(fc.property(fc.nat(), relay), { numRuns: 200 });
+  await fc.assert(fc.property(fc.nat(), relay), { numRuns: 200 });
 });

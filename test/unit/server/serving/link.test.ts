@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../../src/core/base/mod.ts";
 import type { Body, Closing } from "../../../../src/core/server/serving/link.ts";
@@ -97,7 +97,7 @@ test("values sent between threads arrive unchanged, regardless of earlier messag
   const field = fc.constantFrom(null, undefined, 0, 1, "a", "", true, Number.NaN, [1], { a: 1 });
   const fields = fc.dictionary(fc.constantFrom("a", "b", "c"), field, { noNullPrototype: true });
   const value = fc.tuple(fields, fc.uint8Array({ maxLength: 2 })).map(([some, body]) => ({ ...some, body }));
-  const property = fc.asyncProperty(fc.array(value), async (values) => {
+  const property = fc.property(fc.array(value), async (values) => {
     expect(await Promise.all(values.map((one) => caller.call("echo", one)))).toStrictEqual(values);
   });
   await fc.assert(property);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ResultCode } from "../../../../src/core/sql/bindings/codes.ts";
 import { Heap } from "../../../../src/core/sql/bindings/heap.ts";
@@ -21,8 +21,8 @@ function image(pages: number): Uint8Array {
   return bytes;
 }
 
-test("the SQLite VFS returns the stored bytes for any range of the database file, with some header fields patched", () => {
-  fc.assert(
+test("the SQLite VFS returns the stored bytes for any range of the database file, with some header fields patched", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 5 }),
       fc.integer({ min: 0, max: 3_000 }),

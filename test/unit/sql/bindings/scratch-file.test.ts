@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ResultCode } from "../../../../src/core/sql/bindings/codes.ts";
 import { type Caller, Heap } from "../../../../src/core/sql/bindings/heap.ts";
@@ -65,13 +65,13 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 test.each([0, 1, 3, 100])(
   "a scratch file with at most %i chunks in memory behaves like a byte array under random operations",
-  (chunks) => {
+  async (chunks) => {
     const bounds = {
       scratchBytesMax: 10 * 1024 * 1024,
       scratchMemoryBytesMax: chunks * chunkBytes,
       openScratchDisk: () => new DiskDouble(),
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const heap = bareHeap();
         const budget = new ScratchBudget(bounds);

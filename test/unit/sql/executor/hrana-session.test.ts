@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { encodeContinuation, failed } from "../../../../src/core/base/mod.ts";
 import { HranaSession, RunContext, type SessionStep } from "../../../../src/core/sql/executor/mod.ts";
@@ -251,7 +251,7 @@ test("a session that changes only temporary tables doesn't need the write lock",
   expect(client.send(["INSERT INTO foo(id) SELECT x FROM v"])).toBe("lock");
 });
 
-test("a Hrana stream with temporary objects returns the same results as a dedicated SQLite connection", () => {
+test("a Hrana stream with temporary objects returns the same results as a dedicated SQLite connection", async () => {
   const statement = fc.constantFrom(
     "CREATE TEMP TABLE t(x, y DEFAULT 5)",
     "CREATE TEMP TABLE foo AS SELECT 7 AS id, 'seven' AS name",
@@ -281,7 +281,7 @@ test("a Hrana stream with temporary objects returns the same results as a dedica
     "PRAGMA recursive_triggers",
     "VACUUM",
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { minLength: 3, maxLength: 30 }), (statements) => {
       const [served, lone] = [open(), open()];
       const client = new Client(served);
@@ -362,7 +362,7 @@ test("BEGIN CONCURRENT doesn't need the write lock, while BEGIN IMMEDIATE reques
   expect(new Client(open(), false).send(["BEGIN /* now */ IMMEDIATE"])).toBe("lock");
 });
 
-test("a transaction spread over several requests returns the same results as in a single request", () => {
+test("a transaction spread over several requests returns the same results as in a single request", async () => {
   const statement = fc.constantFrom(
     "SAVEPOINT a",
     "RELEASE a",
@@ -379,7 +379,7 @@ test("a transaction spread over several requests returns the same results as in 
     "DROP TABLE IF EXISTS other",
     "PRAGMA defer_foreign_keys=ON",
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(statement, { minLength: 1, maxLength: 5 }), { maxLength: 5 }), (requests) => {
       const [served, lone] = [open(), open()];
       const client = new Client(served);
@@ -406,7 +406,7 @@ test("a transaction spread over several requests returns the same results as in 
   );
 });
 
-test("a COMMIT stores exactly the rows that the client saw, including random values and timestamps", () => {
+test("a COMMIT stores exactly the rows that the client saw, including random values and timestamps", async () => {
   const schema = [
     "CREATE TABLE parent (id INTEGER PRIMARY KEY, x)",
     "CREATE TABLE child (parent REFERENCES parent ON DELETE CASCADE ON UPDATE SET NULL, x DEFAULT (random()))",
@@ -444,7 +444,7 @@ test("a COMMIT stores exactly the rows that the client saw, including random val
     "PRAGMA user_version",
   ];
   let committed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { minLength: 1, maxLength: 12 }), (statements) => {
       const database = new TestDatabase(sqlite, true);
       database.execute(schema);

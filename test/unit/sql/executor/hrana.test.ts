@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { plainMessage } from "../../../../src/core/base/mod.ts";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
@@ -303,7 +303,7 @@ test("a Hrana baton carries the change counters and stored SQL to the next reque
   expect(() => bodyOf({ baton: "x", requests: [] })).toThrow("unknown baton");
 });
 
-test("a Hrana stream keeps PRAGMA settings and change counters like a dedicated SQLite connection", () => {
+test("a Hrana stream keeps PRAGMA settings and change counters like a dedicated SQLite connection", async () => {
   const settings = Object.entries(pragmaRules).flatMap(([name, { kind }]) => (kind === "setting" ? [name] : []));
   const statement = fc.oneof(
     fc.constantFrom(
@@ -323,7 +323,7 @@ test("a Hrana stream keeps PRAGMA settings and change counters like a dedicated 
       .tuple(fc.constantFrom(...settings), fc.constantFrom("1", "0", "ON", "off"))
       .map((set) => `PRAGMA ${set.join("=")}`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { maxLength: 20 }), (statements) => {
       const [served, lone] = [open(), open()];
       lone.writer.restoreCounters({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
@@ -464,7 +464,7 @@ test("a Hrana 1 request with an empty object is rejected with 'stmt or batch is 
   expect(parseBody("single", encoder.encode("{}"))).toMatchObject({ ok: false, error: "stmt or batch is missing" });
 });
 
-test("Hrana batches return the same results in a group commit as when run alone", () => {
+test("Hrana batches return the same results in a group commit as when run alone", async () => {
   const statement = fc.constantFrom(
     "BEGIN",
     "BEGIN TRANSACTION READONLY",
@@ -489,7 +489,7 @@ test("Hrana batches return the same results in a group commit as when run alone"
     condition: fc.constantFrom(null, null, { type: "is_autocommit" }, { type: "not", cond: { type: "is_autocommit" } }),
   });
   const ends = [{ stmt: { sql: "ROLLBACK" }, condition: { type: "not", cond: { type: "is_autocommit" } } }];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(step, { maxLength: 6 }), { minLength: 1, maxLength: 3 }), (batches) => {
       const [grouped, lone] = [open(), open()];
       for (const steps of batches) {
@@ -504,7 +504,7 @@ test("Hrana batches return the same results in a group commit as when run alone"
   );
 });
 
-test("the Hrana parser never throws on arbitrary JSON", () => {
+test("the Hrana parser never throws on arbitrary JSON", async () => {
   const type = fc.constantFrom(
     "execute",
     "batch",
@@ -543,7 +543,7 @@ test("the Hrana parser never throws on arbitrary JSON", () => {
       fc.dictionary(names, tie("value")),
     ),
   })).value;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(json), fc.option(fc.string(), { nil: undefined }), (requests, baton) => {
       const parsed = parseBody("pipeline", encoder.encode(JSON.stringify({ baton, requests })));
       expect(parsed.ok || parsed.error.length > 0).toBe(true);

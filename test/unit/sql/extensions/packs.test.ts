@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { extensionFunctions } from "../../../../src/core/sql/extensions/mod.ts";
 import { database, refusal, rows, startSqlite, type Value } from "../sqlite/sqlite-fixture.ts";
@@ -16,16 +16,16 @@ test("no function in the extension packs overrides a built-in SQLite function", 
 describe("encodings", () => {
   test.each(["base32", "base64", "base85", "hex", "url"])(
     "any bytes survive a round trip through encode() and decode() with %s",
-    (encoding) => {
-      fc.assert(
+    async (encoding) => {
+      await fc.assert(
         fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
           expect(answer("decode(encode(?1, ?2), ?2)", bytes, encoding)).toEqual(bytes);
         }),
       );
     },
   );
-  test("encode() produces standard base64, hex, base32 and base85", () => {
-    fc.assert(
+  test("encode() produces standard base64, hex, base32 and base85", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         expect(answer("encode(?, 'base64')", bytes)).toBe(Buffer.from(bytes).toString("base64"));
         expect(answer("encode(?, 'hex')", bytes)).toBe(Buffer.from(bytes).toString("hex"));
@@ -155,11 +155,11 @@ describe("UUIDs", () => {
 describe("long arguments", () => {
   const letters = (count: number, letter = "a"): string => `printf('%.*c', ${count}, '${letter}')`;
 
-  test("the text search functions agree with JavaScript's string methods for long, repetitive needles", () => {
+  test("the text search functions agree with JavaScript's string methods for long, repetitive needles", async () => {
     const piece = fc.constantFrom("a".repeat(9), "aaaaaaaab", "ab");
     const joined = (minLength: number, maxLength: number) =>
       fc.array(piece, { minLength, maxLength }).map((pieces) => pieces.join(""));
-    fc.assert(
+    await fc.assert(
       fc.property(joined(0, 30), joined(1, 4), fc.constantFrom(-9, -2, -1, 1, 2, 9), (text, other, part) => {
         const sql =
           "text_index(?1, ?2), text_last_index(?1, ?2), text_count(?1, ?2), text_replace(?1, ?2, '-'), text_split(?1, ?2, ?3)";

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { compileWat } from "../../../../scripts/build/wat-modules.ts";
 import { extensionFunctions } from "../../../../src/core/sql/extensions/mod.ts";
@@ -41,13 +41,13 @@ describe("vectors", () => {
     expect(refusal(writer, `SELECT ${expression}`).message).toBe(message);
   });
 
-  test("vec_distance_L2 and vec_distance_cosine match their mathematical definitions", () => {
+  test("vec_distance_L2 and vec_distance_cosine match their mathematical definitions", async () => {
     const number = fc.float({ min: -1000, max: 1000, noNaN: true });
     const pair = fc.integer({ min: 1, max: 40 }).chain((length) => {
       const vector = fc.array(number, { minLength: length, maxLength: length });
       return fc.tuple(vector, vector);
     });
-    fc.assert(
+    await fc.assert(
       fc.property(pair, fc.boolean(), ([a, b], isJson) => {
         const [x, y] = [bytesOf(a), isJson ? JSON.stringify(b) : bytesOf(b)];
         const length = Math.hypot(...a.map((one, at) => one - (b[at] ?? 0)));

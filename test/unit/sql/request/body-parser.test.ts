@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Parameter, parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { StorageClass } from "../../../../src/core/sql/sqlite/mod.ts";
@@ -301,8 +301,8 @@ describe("the request body parser compared with JSON.parse", () => {
     return value;
   }
 
-  test("the request body parser returns the statements and parameters of any generated JSON body", () => {
-    fc.assert(
+  test("the request body parser returns the statements and parameters of any generated JSON body", async () => {
+    await fc.assert(
       fc.property(fc.array(statement, { minLength: 1 }), fc.constantFrom(undefined, 1), (statements, indent) => {
         fc.pre(!isHexLiteral(JSON.stringify(statements)) && !JSON.stringify(statements).includes("'"));
         const expected = statements.map((item) => {
@@ -322,13 +322,13 @@ describe("the request body parser compared with JSON.parse", () => {
     );
   });
 
-  test("the request body parser agrees with JSON.parse on whether a mutated body is valid JSON", () => {
+  test("the request body parser agrees with JSON.parse on whether a mutated body is valid JSON", async () => {
     const start = encoder.encode('[["INSERT é",1,-2.5e3,"x\\u00e9\\n",[1,2],{"a":[1],"b":null}],"B",["C",true]]');
     const edit = fc.record({
       at: fc.nat(start.length - 1),
       byte: fc.oneof(fc.nat(255), fc.constantFrom(...encoder.encode('[]{},:"\\ 0'))),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(edit, { minLength: 1, maxLength: 3 }), (edits) => {
         const body = start.slice();
         for (const { at, byte } of edits) body[at] = byte;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeBaton, newStream, type Parameter, parseHrana } from "../../../../src/core/sql/request/mod.ts";
 import { StorageClass } from "../../../../src/core/sql/sqlite/mod.ts";
@@ -60,7 +60,7 @@ function spelt(json: unknown, roll: () => number): string {
   return `${blank}{${members.join(",")}}${blank}`;
 }
 
-test("the Hrana parser returns the same statements regardless of whitespace, escapes and member order", () => {
+test("the Hrana parser returns the same statements regardless of whitespace, escapes and member order", async () => {
   const text = fc.string({ unit: anyCharacter });
   const sql = text.map((any) => any.replaceAll("\0", ""));
   const value = fc.oneof(
@@ -73,27 +73,33 @@ test("the Hrana parser returns the same statements regardless of whitespace, esc
   const short = { maxLength: 3 };
   const named = fc.array(fc.record({ name: text, value }), short);
   const statements = fc.array(fc.record({ sql, args: fc.array(value, short), named_args: named }), short);
-  fc.assert(
-    fc.property(statements, statements, sql, fc.infiniteStream(fc.nat()), (singles, steps, stored, rng) => {
-      const requests = [
-        ...singles.map((stmt) => ({ type: "execute", stmt })),
-        { type: "batch", batch: { steps: steps.map((stmt) => ({ stmt, condition: { type: "is_autocommit" } })) } },
-        { type: "sequence", sql: null, sql_id: 7 },
-      ];
-      const baton = encodeBaton({ ...newStream, texts: new Map([[7, stored]]) });
-      const body = spelt({ baton, requests }, () => rng.next().value);
-      expect(parse(body)).toEqual([...singles, ...steps, { sql: stored, args: [], named_args: [] }]);
-    }),
+  await fc.assert(
+    fc.property(
+      statements,
+      statements,
+      sql,
+      fc.iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY }),
+      (singles, steps, stored, rng) => {
+        const requests = [
+          ...singles.map((stmt) => ({ type: "execute", stmt })),
+          { type: "batch", batch: { steps: steps.map((stmt) => ({ stmt, condition: { type: "is_autocommit" } })) } },
+          { type: "sequence", sql: null, sql_id: 7 },
+        ];
+        const baton = encodeBaton({ ...newStream, texts: new Map([[7, stored]]) });
+        const body = spelt({ baton, requests }, () => rng.next().value ?? 0);
+        expect(parse(body)).toEqual([...singles, ...steps, { sql: stored, args: [], named_args: [] }]);
+      },
+    ),
     { numRuns: 300 },
   );
 });
 
-test("the Hrana parser reports invalid JSON exactly when JSON.parse throws", () => {
+test("the Hrana parser reports invalid JSON exactly when JSON.parse throws", async () => {
   const start = encoder.encode(
     withStatement(String.raw`"sql":"é\n","x":[{},null,false],"args":[{"type":"float","value":-2.5e3}]`),
   );
   const byte = fc.oneof(fc.nat(255), fc.constantFrom(...encoder.encode('[]{},:"\\ 0')));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(start.length - 1), byte), { maxLength: 3 }), (edits) => {
       const body = start.slice();
       for (const [at, other] of edits) body[at] = other;
@@ -105,13 +111,14 @@ test("the Hrana parser reports invalid JSON exactly when JSON.parse throws", () 
   );
 });
 
-test("the Hrana parser agrees with JSON.parse on long strings with a quote, escape or control character", () => {
+test("the Hrana parser agrees with JSON.parse on long strings with a quote, escape or control character", async () => {
   const run = fc.integer({ min: 60, max: 75 }).map((length) => "x!#[]~\u007f".repeat(11).slice(0, length));
   const other = fc.constantFrom('"', "\\", "\\n", "\u001f", "\0", "é", " ");
-  fc.assert(
-    fc.property(run, other, run, (...parts) => {
-      const parsed = parse(withStatement(`"sql":"${parts.join("")}"`));
-      const byRuntime = (): unknown => JSON.parse(`"${parts.join("")}"`);
+  await fc.assert(
+    fc.property(run, other, run, (before, middle, after) => {
+      const text = `"${before}${middle}${after}"`;
+      const parsed = parse(withStatement(`"sql":${text}`));
+      const byRuntime = (): unknown => JSON.parse(text);
       if (parsed === notJson) expect(byRuntime).toThrow();
       else expect(parsed).toMatchObject([{ sql: byRuntime() }]);
     }),
@@ -119,8 +126,8 @@ test("the Hrana parser agrees with JSON.parse on long strings with a quote, esca
   );
 });
 
-test("the Hrana parser rounds decimals as Number() does", () => {
-  fc.assert(
+test("the Hrana parser rounds decimals as Number() does", async () => {
+  await fc.assert(
     fc.property(fc.stringMatching(/^-?(0|[1-9]\d{0,8})\.\d{1,9}$/), (decimal) => {
       const parsed = parse(withValue(`{"type":"float","value":${decimal}}`));
       expect(parsed).toMatchObject([{ args: [{ value: Number(decimal) }] }]);
@@ -129,8 +136,8 @@ test("the Hrana parser rounds decimals as Number() does", () => {
   );
 });
 
-test("the Hrana parser accepts a base64 BLOB exactly when atob does", () => {
-  fc.assert(
+test("the Hrana parser accepts a base64 BLOB exactly when atob does", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(..."AQgw9+/== \n-") }), (base64) => {
       const parsed = parse(withValue(JSON.stringify({ type: "blob", base64 })));
       if (parsed === "a blob is not base64") expect(() => atob(base64)).toThrow();

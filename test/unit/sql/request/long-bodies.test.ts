@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { analyse, HranaSession, RunContext, StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import {
@@ -46,11 +46,11 @@ function parsed(format: BodyFormat, body: Uint8Array, sharers = 1): ParsedBody {
   return outcome.value;
 }
 
-test("statements that are parsed lazily from a request body equal those that are parsed eagerly", () => {
+test("statements that are parsed lazily from a request body equal those that are parsed eagerly", async () => {
   const value = fc.oneof(fc.string(), fc.integer(), fc.array(fc.nat(255)), fc.dictionary(fc.string(), fc.boolean()));
   const text = fc.oneof(fc.string({ unit: anyCharacter }), fc.constant("PRAGMA query_only=1"));
   const statement = fc.oneof(text, fc.tuple(text, value, value));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { minLength: 1 }), (statements) => {
       const json = encode(statements);
       for (const [format, body] of [
@@ -92,7 +92,7 @@ test("a Hrana pipeline of 20,000 batches is parsed lazily instead of being kept 
   expect(Array.isArray(parsed("pipeline", encode({ requests: many(20_000, batch) })).hrana?.requests)).toBe(false);
 });
 
-test("lazy parsing of a Hrana body gives the same requests or the same error as eager parsing", () => {
+test("lazy parsing of a Hrana body gives the same requests or the same error as eager parsing", async () => {
   const stmt = fc.oneof(
     fc.record({ sql: fc.string(), args: fc.array(fc.record({ type: fc.constant("text"), value: fc.string() })) }),
     fc.record({ sql_id: fc.constant(1) }),
@@ -116,7 +116,7 @@ test("lazy parsing of a Hrana body gives the same requests or the same error as 
       if (typeof value === "bigint") return String(value);
       return value instanceof Object && Symbol.iterator in value ? [...value] : value;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(form, body, damage, (format, json, [place, added]) => {
       const text = JSON.stringify(json);
       const at = place % (text.length + 1);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sqlSummary } from "../../../../src/core/sql/request/mod.ts";
 
@@ -37,7 +37,7 @@ test("the SQL summary truncates a long statement without revealing a truncated l
   expect(summaryOf(`INSERT INTO t VALUES ('${"secret ".repeat(10_000)}')`)).toBe("INSERT INTO t VALUES (?…");
 });
 
-test("the SQL summary never reveals quoted text or comments, wherever the SQL is cut off", () => {
+test("the SQL summary never reveals quoted text or comments, wherever the SQL is cut off", async () => {
   const hidden = fc.string({ unit: fc.constantFrom("S", "'", '"', "`", "[", "]", "-", "/", "*", "(", "\n", "x", "1") });
   const token = fc.oneof(
     hidden.map((text) => [`'${text.replaceAll("'", "''")}'`, "?"] as const),
@@ -48,7 +48,7 @@ test("the SQL summary never reveals quoted text or comments, wherever the SQL is
       .constantFrom("[a'b]", '[a"b--]', "`a'``b/*`", "x", "t1", "?", "?1", ":a", "/", "-", "(")
       .map((same) => [same, same] as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(token, { maxLength: 12 }), fc.nat(200), (parts, cutAt) => {
       const sql = parts.map(([text]) => text).join(" ");
       const summary = parts.flatMap(([, shown]) => (shown === "" ? [] : [shown])).join(" ");

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type RequestSummary, summaryOf } from "../../../../src/core/sql/request/mod.ts";
 
@@ -121,7 +121,7 @@ const pieces = [
 const hostile = fc.array(fc.constantFrom(...pieces, `"baton":"${baton}"`), { maxLength: 6 }).map((all) => all.join(""));
 const value = hostile.map((text) => ({ type: "text", value: text }));
 
-test("the request pre-scan's result doesn't depend on parameter values, whitespace or the order of JSON members", () => {
+test("the request pre-scan's result doesn't depend on parameter values, whitespace or the order of JSON members", async () => {
   const sql = fc.constantFrom(
     ...["SELECT 1", "BEGIN", '/* " */ BEGIN IMMEDIATE', "COMMIT", "ROLLBACK", "SAVEPOINT a", "RELEASE a"],
     ...["INSERT INTO t VALUES('a;\"BEGIN')", "CREATE TEMP TABLE x(a)", "PRAGMA user_version", "-- ü\nDELETE FROM t"],
@@ -132,7 +132,7 @@ test("the request pre-scan's result doesn't depend on parameter values, whitespa
     sql,
   });
   const terms = [fc.array(statement, { maxLength: 4 }), fc.constantFrom(null, baton), fc.nat(2)] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...terms, (statements, given, indent) => {
       const requests = statements.map((stmt) => ({ stmt, type: "execute" }));
       const json = JSON.stringify({ requests, baton: given }, null, indent).replace(/^( +"\w+"):/gm, "$1 :");
@@ -144,8 +144,8 @@ test("the request pre-scan's result doesn't depend on parameter values, whitespa
   );
 });
 
-test("the pre-scan of a request body that is truncated at any offset doesn't throw, and finds no Hrana baton", () => {
-  fc.assert(
+test("the pre-scan of a request body that is truncated at any offset doesn't throw, and finds no Hrana baton", async () => {
+  await fc.assert(
     fc.property(hostile, fc.nat(), (text, cut) => {
       const body = encoder.encode(JSON.stringify({ baton: text, requests: [script(text), batch(text, "BEGIN")] }));
       for (const format of ["pipeline", "cursor", "single", "json", "text"] as const)

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { JsonOutput } from "../../../../src/core/sql/results/json-output.ts";
 import { sequenceLength } from "../../../../src/core/sql/results/text-encoding.ts";
@@ -48,8 +48,8 @@ describe("strings", () => {
       (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
     );
 
-  test("the JSON output matches JSON.stringify plus Go's escapes for random short and long strings", () => {
-    fc.assert(
+  test("the JSON output matches JSON.stringify plus Go's escapes for random short and long strings", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: anyCharacter }), fc.nat(2), (text, exponent) => {
         const repeated = text.repeat(10 ** exponent);
         expect(string(encoder.encode(repeated))).toBe(reference(repeated));
@@ -65,8 +65,8 @@ describe("strings", () => {
     }
   });
 
-  test("the JSON output turns arbitrary bytes into a valid JSON string", () => {
-    fc.assert(
+  test("the JSON output turns arbitrary bytes into a valid JSON string", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const parsed: unknown = JSON.parse(string(bytes));
         // Valid text has no replacements. Each invalid byte has one, so there are at least as many as in the text.
@@ -86,13 +86,13 @@ function isValid(bytes: Uint8Array): boolean {
   }
 }
 
-test("the UTF-8 validator accepts the same byte sequences as TextDecoder", () => {
+test("the UTF-8 validator accepts the same byte sequences as TextDecoder", async () => {
   const continuation = fc.integer({ min: 0x7f, max: 0xc0 });
   const bytes = fc.oneof(
     fc.tuple(fc.integer({ min: 0x80, max: 0xff }), fc.nat(255), continuation, continuation),
     fc.tuple(fc.integer({ min: 0xe0, max: 0xf5 }), continuation, continuation, continuation),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, fc.integer({ min: 1, max: 4 }), (array, end) => {
       const text = Uint8Array.from(array);
       const length = sequenceLength(text, 0, end);
@@ -124,10 +124,10 @@ describe("numbers", () => {
     expect(written((output) => output.real(value))).toBe(text);
   });
 
-  test("the JSON output formats doubles as JavaScript does, but keeps negative zero", () => {
+  test("the JSON output formats doubles as JavaScript does, but keeps negative zero", async () => {
     const decimal = fc.tuple(fc.maxSafeInteger(), fc.nat(8)).map(([digits, places]) => digits / 10 ** places);
     const short = fc.tuple(fc.integer(), fc.nat(6)).map(([digits, places]) => digits / 10 ** places);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.double({ noNaN: true, noDefaultInfinity: true }), decimal, short), (value) => {
         expect(written((output) => output.real(value))).toBe(Object.is(value, -0) ? "-0" : String(value));
       }),
@@ -135,12 +135,12 @@ describe("numbers", () => {
     );
   });
 
-  test("the JSON output writes any safe integer exactly", () => {
+  test("the JSON output writes any safe integer exactly", async () => {
     const power = fc.nat(15).map((exponent) => 10 ** exponent);
     const near = fc
       .tuple(power, fc.integer({ min: -1, max: 1 }), fc.constantFrom(1, -1))
       .map(([p, d, s]) => s * (p + d));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.maxSafeInteger(), fc.integer(), near), (value) => {
         expect(written((output) => output.integer(value))).toBe(String(value));
       }),
@@ -154,8 +154,8 @@ describe("numbers", () => {
 });
 
 describe("bytes", () => {
-  test("the JSON output writes a BLOB as base64 or as an array of bytes", () => {
-    fc.assert(
+  test("the JSON output writes a BLOB as base64 or as an array of bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const binary = Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
         expect(written((output) => output.base64(bytes))).toBe(`"${btoa(binary)}"`);
@@ -184,7 +184,7 @@ describe("structure", () => {
     } else output.ascii(String(value));
   }
 
-  test("the JSON output lays out nested values like JSON.stringify, compact or indented by four spaces", () => {
+  test("the JSON output lays out nested values like JSON.stringify, compact or indented by four spaces", async () => {
     const { value } = fc.letrec((tie) => ({
       value: fc.oneof(
         { depthSize: "small" },
@@ -193,7 +193,7 @@ describe("structure", () => {
         fc.dictionary(fc.stringMatching(/^[a-z]+$/), tie("value")),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(value, (value) => {
         expect(written((output) => write(output, value))).toBe(JSON.stringify(value));
         expect(written((output) => write(output, value), true)).toBe(JSON.stringify(value, null, 4));

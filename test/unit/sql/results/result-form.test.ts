@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { anyCharacter } from "../../../support/characters.ts";
 import { bodyOf, type Options, startSqlite, TestDatabase } from "../executor/database.ts";
@@ -45,9 +45,9 @@ describe("value_max", () => {
     );
   });
 
-  test("value_max truncates a string at a character boundary", () => {
+  test("value_max truncates a string at a character boundary", async () => {
     const bytesOf = (text: string): number => Buffer.byteLength(text);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ unit: anyCharacter, minLength: 9 }),
         fc.integer({ min: 1, max: 8 }),

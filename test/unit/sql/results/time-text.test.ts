@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatTimeText, formatUnixTime } from "../../../../src/core/sql/results/time-text.ts";
 
@@ -93,8 +93,8 @@ describe("strings in date columns", () => {
     },
   );
 
-  test("a formatted Unix timestamp parses back to the same instant", () => {
-    fc.assert(
+  test("a formatted Unix timestamp parses back to the same instant", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -62167219200, max: 253402300799 }), (seconds) => {
         const written = formatUnixTime(seconds);
         expect(formatTimeText(written ?? "")).toEqual(written);

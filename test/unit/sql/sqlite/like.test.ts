@@ -1,5 +1,5 @@
 import sqlite3InitModule from "@sqlite.org/sqlite-wasm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { database, rows, run, startSqlite } from "./sqlite-fixture.ts";
 
@@ -32,10 +32,11 @@ test("LIKE and GLOB match the same strings as in plain SQLite", async () => {
   const like = joined("%", "%", "%a", "%é", "_", "a", "B", "\\", "\\%");
   const glob = joined("*", "*", "*a", "*é", "?", "a", "b", "*[ab]", "[^a]", "[");
   const sql = "SELECT ?1 LIKE ?2, ?1 LIKE ?2 ESCAPE '\\', ?1 LIKE ?2 ESCAPE '%', ?1 GLOB ?3";
-  const property = fc.property(joined("a", "aa", "ab", "b", "é", "%"), like, glob, (...values) => {
+  const property = fc.property(joined("a", "aa", "ab", "b", "é", "%"), like, glob, (text, likePattern, globPattern) => {
+    const values = [text, likePattern, globPattern];
     expect(rows(writer, sql, ...values)).toEqual(plain.selectArrays(sql, values));
   });
-  fc.assert(property, { numRuns: 5_000, seed: 1 });
+  await fc.assert(property, { numRuns: 5_000, seed: 1 });
 });
 
 test.each([

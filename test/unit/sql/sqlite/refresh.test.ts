@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemoryStore } from "./memory-store.ts";
 import { prepare, rows, startSqlite } from "./sqlite-fixture.ts";
@@ -13,10 +13,10 @@ function change(store: MemoryStore, sql: string): void {
   other.close();
 }
 
-test("a refreshed writer connection sees pages changed by another connection, however often it has written itself", () => {
+test("a refreshed writer connection sees pages changed by another connection, however often it has written itself", async () => {
   const size = fc.integer({ min: 0, max: 1_000 });
   const steps = fc.array(fc.record({ own: fc.integer({ min: 0, max: 33 }), size, othersGrow: fc.boolean() }));
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (turns) => {
       const store = new MemoryStore(pageSize);
       const writer = sqlite.openWriter(store, { foreignKeys: false });

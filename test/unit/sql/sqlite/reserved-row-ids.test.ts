@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { databaseIdentity } from "../../../../src/core/base/mod.ts";
 import { database, rows, run, startSqlite } from "./sqlite-fixture.ts";
@@ -30,7 +30,7 @@ const otherSchemas = [
   `${schemas[0]}; CREATE TRIGGER own BEFORE INSERT ON t BEGIN INSERT INTO t(a) VALUES('own'); END`,
 ];
 
-test("an INSERT rewritten to use reserved row IDs behaves as in plain SQLite when no other transaction runs", () => {
+test("an INSERT rewritten to use reserved row IDs behaves as in plain SQLite when no other transaction runs", async () => {
   const value = fc.constantFrom(
     "NULL",
     "NULL",
@@ -55,7 +55,7 @@ test("an INSERT rewritten to use reserved row IDs behaves as in plain SQLite whe
     ),
     fc.constantFrom("", ";", "RETURNING id, a", "ON CONFLICT DO UPDATE SET a = 0 -- end"),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...schemas, ...otherSchemas), statement, (schema, parts) => {
       const [plain, rewritten] = [database(sqlite, schema).writer, reserving(schema)].map((connection) => {
         const result = run(connection, parts.join(" "));
@@ -130,7 +130,7 @@ test.each(["reserved", "shared"] as const)(
   },
 );
 
-test("rows that an INSERT skips or numbers itself leave the same gaps as in plain SQLite", () => {
+test("rows that an INSERT skips or numbers itself leave the same gaps as in plain SQLite", async () => {
   const row = fc.tuple(fc.constantFrom("NULL", "NULL", "NULL", "NULL", "1", "3", "9", "5000"), fc.nat(4));
   const form = fc.constantFrom(
     "INSERT OR IGNORE INTO t $",
@@ -141,7 +141,7 @@ test("rows that an INSERT skips or numbers itself leave the same gaps as in plai
     "INSERT INTO t $ ON CONFLICT(a) DO UPDATE SET a = a + 10",
   );
   const schema = fc.constantFrom(unique, counting, unique.replace("UNIQUE", "UNIQUE ON CONFLICT IGNORE"));
-  fc.assert(
+  await fc.assert(
     fc.property(schema, form, fc.array(row, { minLength: 2, maxLength: 6 }), (tables, text, all) => {
       // An explicit ID may replace the newest row. SQLite then uses that row's ID again, but a sequence never does.
       fc.pre(!text.startsWith("REPLACE") || all.every(([id]) => id === "NULL"));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { database, refusal, rows, startSqlite, stepAll, utf8 } from "./sqlite-fixture.ts";
@@ -80,12 +80,12 @@ test("an error deep inside a long script or statement has the same message as in
   );
 });
 
-test("a long SQL script that is parsed in chunks yields the same statements wherever the chunk boundaries fall", () => {
+test("a long SQL script that is parsed in chunks yields the same statements wherever the chunk boundaries fall", async () => {
   const statement = fc.oneof(
     fc.constantFrom("SELECT 1", "SELECT 'a;b'", "SELECT /* ; */ 2", "SELECT 3 -- ;\n", "SELECT x'00ff'"),
     fc.integer({ min: 0, max: 40_000 }).map((length) => `SELECT length('${"q".repeat(length)}')`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { maxLength: 8 }), (statements) => {
       const results: unknown[] = [];
       const bytes = utf8(statements.map((sql) => `${sql};`).join("\n"));

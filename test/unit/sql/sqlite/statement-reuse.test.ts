@@ -1,5 +1,5 @@
 /** Tests that cached statements are prepared once, and that sharing them changes no result. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { Statement } from "../../../../src/core/sql/sqlite/statement.ts";
@@ -90,23 +90,26 @@ const value = fc.constantFrom<number | bigint | string | null | undefined>(
   "7",
 );
 
-test.each([3, 30, 31, 40])("a run of a statement with %i parameters never sees a value of an earlier run", (count) => {
-  const sql = `SELECT ${Array(count).fill("?")}`;
-  fc.assert(
-    fc.property(fc.array(value, { minLength: count, maxLength: count }), fc.boolean(), (values, isRun) => {
-      const statement = prepare(reader, sql);
-      for (const [place, one] of values.entries()) {
-        if (one === undefined) continue;
-        if (typeof one === "string") statement.bindText(place + 1, utf8(one));
-        else if (one === null) statement.bindNull(place + 1);
-        else if (typeof one === "number" && !Number.isInteger(one)) statement.bindReal(place + 1, one);
-        else statement.bindInteger(place + 1, one);
-      }
-      if (isRun) expect(stepAll(statement)).toEqual([values.map((one) => one ?? null)]);
-      statement.release();
-    }),
-  );
-});
+test.each([3, 30, 31, 40])(
+  "a run of a statement with %i parameters never sees a value of an earlier run",
+  async (count) => {
+    const sql = `SELECT ${Array(count).fill("?")}`;
+    await fc.assert(
+      fc.property(fc.array(value, { minLength: count, maxLength: count }), fc.boolean(), (values, isRun) => {
+        const statement = prepare(reader, sql);
+        for (const [place, one] of values.entries()) {
+          if (one === undefined) continue;
+          if (typeof one === "string") statement.bindText(place + 1, utf8(one));
+          else if (one === null) statement.bindNull(place + 1);
+          else if (typeof one === "number" && !Number.isInteger(one)) statement.bindReal(place + 1, one);
+          else statement.bindInteger(place + 1, one);
+        }
+        if (isRun) expect(stepAll(statement)).toEqual([values.map((one) => one ?? null)]);
+        statement.release();
+      }),
+    );
+  },
+);
 
 test("a real is bound again after a value for the same parameter was refused", async () => {
   const sqlite = await startSqlite();
@@ -115,7 +118,7 @@ test("a real is bound again after a value for the same parameter was refused", a
   expect(answers).toEqual([[[2.5]], expect.objectContaining({ message: "string or blob too big" }), [[2.5]]]);
 });
 
-test("a cached statement gives the rows of a new one in the same order, whatever its earlier values were", () => {
+test("a cached statement gives the rows of a new one in the same order, whatever its earlier values were", async () => {
   const sql = "SELECT t.id FROM t LEFT JOIN u ON u.id = t.a WHERE t.a = ? AND s = ? AND r > ? ORDER BY b LIMIT ?";
   const values = fc.tuple(
     fc.constantFrom<Value>(0, 1, 5, 2.5, "5", null),
@@ -124,7 +127,7 @@ test("a cached statement gives the rows of a new one in the same order, whatever
     fc.constantFrom<Value>(-1, 0, 1, 3, 2.5, "2", null),
   );
   let runs = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(values, (bound) => {
       expect(run(reader, sql, ...bound)).toEqual(run(writer, `${sql} -- ${runs++}`, ...bound));
     }),
@@ -216,9 +219,9 @@ test.each([
 });
 
 // Only readers replace literals, so the writer shows what SQLite does with the client's own text.
-test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", () => {
+test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", async () => {
   let compared = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(selectWithLiterals, (sql) => {
       const expected = answer(writer, sql);
       expect(answer(reader, sql)).toEqual(expected);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { anyCharacter } from "../../../support/characters.ts";
@@ -21,9 +21,9 @@ const value: fc.Arbitrary<Value> = fc.oneof(
   fc.uint8Array({ maxLength: 100 }),
 );
 
-test("a bound parameter of any type is returned unchanged by SELECT", () => {
+test("a bound parameter of any type is returned unchanged by SELECT", async () => {
   const statement = prepare(writer, "SELECT ?, ?, ?");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(value, value, value), (values) => {
       bind(statement, values);
       expect(statement.step()).toBe("row");

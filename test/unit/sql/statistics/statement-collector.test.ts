@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import { parseBody, sqlSummary } from "../../../../src/core/sql/request/mod.ts";
@@ -196,7 +196,7 @@ test("an ORM's long query keeps its conditions and the aliases that they use", (
   );
 });
 
-test("no value or comment survives in a summary, which remains valid SQL", () => {
+test("no value or comment survives in a summary, which remains valid SQL", async () => {
   const thread = new Thread();
   thread.stepMs = 10;
   const text = fc.string({ unit: fc.constantFrom(..."7'\"`[]-*(.;\n") }).map((noise) => `7${noise}7`);
@@ -214,9 +214,9 @@ test("no value or comment survives in a summary, which remains valid SQL", () =>
     'DELETE FROM "t" WHERE (a, b) IN (VALUES (#, #), (#, #)) OR # COLLATE nocase',
     'WITH "c" AS (SELECT #) SELECT * FROM "c", (SELECT #) UNION SELECT #, CAST(# AS TEXT)',
   );
-  fc.assert(
-    fc.property(template, fc.infiniteStream(value), (sql, values) => {
-      expect(thread.summaryOf(sql.replaceAll("#", () => values.next().value))).not.toContain("7");
+  await fc.assert(
+    fc.property(template, fc.iterator(value, { minLength: Number.POSITIVE_INFINITY }), (sql, values) => {
+      expect(thread.summaryOf(sql.replaceAll("#", () => values.next().value ?? ""))).not.toContain("7");
     }),
     { seed: 1, numRuns: 500 },
   );

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { vectorBuiltIns } from "../../../../src/core/sql/vectors/mod.ts";
 import { pinnedCodesHash, pinnedCodesSql } from "../../../support/sample-vectors.ts";
@@ -51,9 +51,9 @@ test.each([
   ["vector_distance_l2(vector1bit('[1]'), vector1bit('[1]'))", "vector_distance_l2: 1-bit vectors have no L2 distance"],
 ])("%s fails with: %s", (expression, message) => expect(refusal(writer, `SELECT ${expression}`).message).toBe(message));
 
-test("converting a vector to its own type leaves it as it is", () => {
+test("converting a vector to its own type leaves it as it is", async () => {
   const numbers = fc.array(fc.float({ min: -1000, max: 1000, noNaN: true }), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...conversions), numbers, (name, given) => {
       const once = answer(`${name}(?)`, JSON.stringify(given)) as Uint8Array;
       expect(answer(`${name}(?)`, once)).toEqual(once);
@@ -62,7 +62,7 @@ test("converting a vector to its own type leaves it as it is", () => {
   );
 });
 
-test("any BLOB or text gives a result or one of the functions' own errors", () => {
+test("any BLOB or text gives a result or one of the functions' own errors", async () => {
   const blob = fc
     .tuple(fc.uint8Array({ maxLength: 40 }), fc.nat(12), fc.nat(7))
     .map(([bytes, ...end]) => Uint8Array.of(...bytes, ...end));
@@ -76,7 +76,7 @@ test("any BLOB or text gives a result or one of the functions' own errors", () =
     "vector_distance_cos(?1, ?2)",
     "quolite_may_be_near(?1, ?2)",
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...calls), value, value, (call, first, second) => {
       const result = run(writer, `SELECT ${call}`, first, second);
       if (!Array.isArray(result)) expect(result.message).toMatch(/^vector\w*: (?:expected|the vectors have)/);

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { compileWat } from "../../../../scripts/build/wat-modules.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
@@ -30,7 +30,7 @@ test("length() agrees with SQLite's own for any bytes, also for invalid UTF-8 an
     maxLength: 40,
     size: "max",
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text, { maxLength: 2 }), (pieces) => {
       const blob = `x'${pieces.map((piece) => piece.join("")).join("00")}'`;
       // The names of types are constants, which need not be aligned.

@@ -1,15 +1,15 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { statementEnd, statementRanges } from "../../../../src/core/sql/words/mod.ts";
 
-test("the string-based and the UTF-8 statement splitter find the same end of a statement", () => {
+test("the string-based and the UTF-8 statement splitter find the same end of a statement", async () => {
   const parts = ["'", '"', "`", "[", "]", "--", "/*", "*/", "\n", ";", " END", " x", " CASE", " $a(", ")"];
   const first = fc.constantFrom(
     "SELECT ",
     "CREATE TRIGGER t BEGIN x",
     "EXPLAIN QUERY PLAN CREATE TEMP TRIGGER t BEGIN x",
   );
-  fc.assert(
+  await fc.assert(
     fc.property(first, fc.array(fc.constantFrom(...parts)), (start, rest) => {
       const sql = start + rest.join("");
       // After `; END` anything but a semicolon is a syntax error, and the two readers may disagree.

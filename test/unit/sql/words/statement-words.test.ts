@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { insertsRows, readStatement, statementEnd } from "../../../../src/core/sql/words/mod.ts";
 import { startSqlite, TestDatabase } from "../executor/database.ts";
@@ -63,11 +63,11 @@ const statement = fc
       .map((tokens) => ({ text: tokens.join(""), meaning })),
   );
 
-test("the keyword scanner agrees with SQLite on where a statement ends and whether it writes", () => {
+test("the keyword scanner agrees with SQLite on where a statement ends and whether it writes", async () => {
   const database = new TestDatabase(sqlite);
   database.execute(["CREATE TABLE t(x)"]);
   const connection = sqlite.openSession(new MemoryTransaction(database.store), { foreignKeys: false });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { minLength: 1, maxLength: 4 }), fc.constantFrom(";", ";;"), (parts, between) => {
       const sql = encoder.encode(parts.map(({ text }) => text).join(between));
       let from = 0;
@@ -88,10 +88,10 @@ test("the keyword scanner agrees with SQLite on where a statement ends and wheth
   database.close();
 });
 
-test("the keyword scanner always advances to the end of arbitrary bytes", () => {
+test("the keyword scanner always advances to the end of arbitrary bytes", async () => {
   const words = statements.flatMap(([pattern]) => pattern.split(" "));
   const text = fc.array(fc.constantFrom(...words, ...pieces, "]", " ")).map((parts) => encoder.encode(parts.join(" ")));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(text, fc.uint8Array()), (sql) => {
       for (let from = 0; from < sql.length;) {
         expect(readStatement(sql, from).type).toBeTypeOf("string");

@@ -1,5 +1,5 @@
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import {
   beginsWith,
@@ -42,11 +42,11 @@ function openSqlite() {
   return sqlite;
 }
 
-test("both tokenizers find the tokens of a query, and SQLite reads the same names", () => {
+test("both tokenizers find the tokens of a query, and SQLite reads the same names", async () => {
   const sqlite = openSqlite();
   const columns = fc.array(fc.tuple(value, name), { minLength: 1, maxLength: 4 });
-  fc.assert(
-    fc.property(columns, fc.infiniteStream(gap), (list, gaps) => {
+  await fc.assert(
+    fc.property(columns, fc.iterator(gap, { minLength: Number.POSITIVE_INFINITY }), (list, gaps) => {
       const expected = list.flatMap(([operand, alias], at) => [at === 0 ? "SELECT" : ",", operand, "AS", alias]);
       const sql = expected.map((token) => gaps.next().value + token).join("");
       const tokens = tokensOf(sql);
@@ -66,7 +66,7 @@ test("both tokenizers find the tokens of a query, and SQLite reads the same name
   );
 });
 
-test("whatever follows the beginning of a statement, SQLite agrees on its comments and its end", () => {
+test("whatever follows the beginning of a statement, SQLite agrees on its comments and its end", async () => {
   const sqlite = openSqlite();
   const prepared = (sql: string) => {
     try {
@@ -77,7 +77,7 @@ test("whatever follows the beginning of a statement, SQLite agrees on its commen
   };
   const start = fc.constantFrom("SELECT 1 ", "SELECT ", "CREATE TRIGGER g DELETE ON t BEGIN SELECT 1;END ");
   let accepted = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(start, text, text, (first, second, third) => {
       // To SQLite, `/*` begins no comment at the very end of the text.
       const sql = `${first}${second}${third} `;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type LogIndex, logIndex, Prng } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
@@ -96,7 +96,7 @@ const entry: fc.Arbitrary<LoggedEntry> = fc.oneof(
 );
 
 describe("reading the row change archive", () => {
-  test("the change archive returns each row change once, across checkpoints, truncations, SIGKILL and power loss", () => {
+  test("the change archive returns each row change once, across checkpoints, truncations, SIGKILL and power loss", async () => {
     const step = fc.oneof(
       { weight: 8, arbitrary: fc.record({ type: fc.constant("append" as const), entry }) },
       { weight: 2, arbitrary: fc.record({ type: fc.constant("catch-up" as const) }) },
@@ -107,7 +107,7 @@ describe("reading the row change archive", () => {
       },
       { weight: 1, arbitrary: fc.record({ type: fc.constant("restart" as const), seed: fc.option(fc.nat()) }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
         const node = new Node();
         /** Entries up to here were committed, so they stay. */

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
 import { isFullTier } from "../../../support/tier.ts";
@@ -11,8 +11,8 @@ const pageSizes = [4096, 512, 65_536, 1024];
 const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? (isFullTier ? 4 : 2));
 
 /** Returns a function that draws a number below its argument. */
-function drawing(seed: number): (below: number) => number {
-  const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 20_000 });
+async function drawing(seed: number): Promise<(below: number) => number> {
+  const numbers = await fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 20_000 });
   let at = 0;
   return (below) => (numbers[at++ % numbers.length] ?? 0) % below;
 }
@@ -53,8 +53,8 @@ const content: Ask = {
 
 test.for(Array.from({ length: seeds }, (_, seed) => seed))(
   "named databases return the same results as standalone ones across random copies, drops and cleanups (seed %i)",
-  (seed) => {
-    const draw = drawing(seed);
+  async (seed) => {
+    const draw = await drawing(seed);
     const engine = new DatabasesEngine(instance, false, pageSizes[seed % 2]);
     const twins = new Map<string, GroupEngine>();
     const name = (): string => names[draw(names.length)] ?? "";

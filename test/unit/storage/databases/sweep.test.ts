@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { sqlite } from "../writer/group-fixture.ts";
 import { DatabasesEngine, fill } from "./databases-fixture.ts";
@@ -106,7 +106,7 @@ test("databases keep their rows however unfinished merges of sweeps and of write
     amount: fc.integer({ min: 1, max: 60 }),
   });
   const steps = fc.noBias(fc.array(step, { minLength: 80, maxLength: 80 }));
-  const property = fc.asyncProperty(steps, async (drawn) => {
+  const property = fc.property(steps, async (drawn) => {
     const engine = await engineWith(1);
     const counts = new Map([["a", 1]]);
     for (const { type, name, other, amount } of drawn) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { applyPageChanges, writePageChanges } from "../../../../src/core/storage/log/page-changes.ts";
 
@@ -22,8 +22,8 @@ const versions = fc
     return { before, after };
   });
 
-test("a page diff reproduces the new page and is at most one word larger than a page", () => {
-  fc.assert(
+test("a page diff reproduces the new page and is at most one word larger than a page", async () => {
+  await fc.assert(
     fc.property(versions, fc.nat(5), ({ before, after }, at) => {
       const into = new Uint32Array(at + pageWords + 1);
       const end = writePageChanges(before, after, into, at);
@@ -44,8 +44,8 @@ test("the diff of an unchanged page is empty, and changing every other word cost
   expect(writePageChanges(before, after, into, 0)).toBe(pageWords);
 });
 
-test("applying an arbitrary page diff never writes beyond the page, and out-of-range diffs are rejected", () => {
-  fc.assert(
+test("applying an arbitrary page diff never writes beyond the page, and out-of-range diffs are rejected", async () => {
+  await fc.assert(
     fc.property(fc.uint32Array({ maxLength: 40 }), (changes) => {
       const memory = new Uint32Array(pageWords + 8);
       applyPageChanges(changes, memory.subarray(0, pageWords));

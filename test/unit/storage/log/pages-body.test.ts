@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   bodyBytesOf,
@@ -36,8 +36,8 @@ function bodyOf(answers: Uint8Array, pages: readonly bigint[], partCount = 0): U
 }
 
 describe("row changes in a log entry", () => {
-  test("a log entry with captured row changes (format version 2) round-trips through encoding and decoding", () => {
-    fc.assert(
+  test("a log entry with captured row changes (format version 2) round-trips through encoding and decoding", async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 40 }),
         fc.array(answer, { maxLength: 2 }),
@@ -65,8 +65,8 @@ describe("row changes in a log entry", () => {
 });
 
 describe("stored replies in a log entry", () => {
-  test("the replies that a log entry stores for retried writes round-trip through encoding and decoding", () => {
-    fc.assert(
+  test("the replies that a log entry stores for retried writes round-trip through encoding and decoding", async () => {
+    await fc.assert(
       fc.property(fc.array(answer, { maxLength: 6 }), fc.array(word, { maxLength: 5 }), (answers, pages) => {
         const bytes = encodeReplies(answers);
         expect(decodeReplies(bytes)).toEqual(answers);
@@ -122,8 +122,8 @@ describe("stored replies in a log entry", () => {
     expect(framesIn(64 + pageSize, pageSize)).toBe(1);
   });
 
-  test("decoding rejects a log entry whose stored replies are malformed", () => {
-    fc.assert(
+  test("decoding rejects a log entry whose stored replies are malformed", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         const decoded = decodeReplies(bytes);
         if (decoded !== null) expect(encodeReplies(decoded).length).toBe(Math.ceil(bytes.length / 8) * 8);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import {
@@ -18,8 +18,8 @@ const someSettings: fc.Arbitrary<ClusterSettings> = fc.record({
 });
 const bodyOf = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
-test("changing one cluster setting preserves the others, and the result fits into a checkpoint record", () => {
-  fc.assert(
+test("changing one cluster setting preserves the others, and the result fits into a checkpoint record", async () => {
+  await fc.assert(
     fc.property(someSettings, someSettings, natural, (former, { capture, webhook }, at) => {
       const index = logIndex(at);
       const moved = encodeSettings(former, { webhook });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createHasher, logIndex, segmentId, term } from "../../../../src/core/base/mod.ts";
 import {
@@ -84,14 +84,14 @@ test("a crash-safe state file is rejected if all copies are corrupt, or if it is
   expect(decodeSlots(SlotKind.checkpoint, fileOf("a", "b"), hasher).ok).toBe(false);
 });
 
-test("the hard state and the checkpoint record round-trip through encoding and decoding", () => {
-  fc.assert(
+test("the hard state and the checkpoint record round-trip through encoding and decoding", async () => {
+  await fc.assert(
     fc.property(natural, fc.option(fc.string()), (number, votedFor) => {
       const state = { term: term(number), votedFor: votedFor?.toWellFormed() ?? null };
       expect(decodeHardState(encodeHardState(state))).toEqual({ ok: true, value: state });
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       natural,
       natural,

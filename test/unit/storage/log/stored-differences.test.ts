@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createHasher, logIndex, Prng, segmentId, term } from "../../../../src/core/base/mod.ts";
 import {
@@ -60,9 +60,9 @@ function shortened({ seed, pageSize, rowBytes, pages }: Entry) {
   return { rng, before, after, hashes, whole, bases, stored, body: buffer.subarray(0, stored?.bodyBytes) };
 }
 
-test("a logged page diff restores the new page from any mixture of its old and new bytes", () => {
+test("a logged page diff restores the new page from any mixture of its old and new bytes", async () => {
   let differences = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(entries, (entry) => {
       const { rng, before, after, hashes, whole, stored, body } = shortened(entry);
       if (stored === null) {
@@ -89,8 +89,8 @@ test("a logged page diff restores the new page from any mixture of its old and n
   expect(differences).toBeGreaterThan(50);
 });
 
-test("an entry stored as page diffs replicates as the original entry, and followers reject the on-disk form", () => {
-  fc.assert(
+test("an entry stored as page diffs replicates as the original entry, and followers reject the on-disk form", async () => {
+  await fc.assert(
     fc.property(entries, (entry) => {
       const { whole, bases, stored, body } = shortened(entry);
       fc.pre(stored !== null);
@@ -112,8 +112,8 @@ test("an entry stored as page diffs replicates as the original entry, and follow
   );
 });
 
-test("a corrupt entry body with page diffs is either rejected or keeps all page offsets within bounds", () => {
-  fc.assert(
+test("a corrupt entry body with page diffs is either rejected or keeps all page offsets within bounds", async () => {
+  await fc.assert(
     fc.property(entries, fc.nat(), fc.integer({ min: 1, max: 255 }), (entry, at, bits) => {
       const { stored, body } = shortened({ ...entry, pageSize: 512 });
       fc.pre(stored !== null);

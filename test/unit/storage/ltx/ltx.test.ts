@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { logIndex, Prng } from "../../../../src/core/base/mod.ts";
 import {
@@ -116,9 +116,9 @@ const anyFile: fc.Arbitrary<SomeFile> = fc
 /** Pages in a form that is quickly compared. */
 const sameOf = (pages: Pages): readonly string[] => Array.from(pages, ([pgno, bytes]) => `${pgno} ${hex(bytes)}`);
 
-test("any LTX file round-trips through the writer and the reader, in chunks of any size", () => {
+test("any LTX file round-trips through the writer and the reader, in chunks of any size", async () => {
   const chunkBytes = fc.integer({ min: 1, max: 100_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyFile, chunkBytes, ({ header, pages }, size) => {
       const file = writeLtx(header, pages);
       const read = readLtx(file, Math.max(size, Math.ceil(file.length / 1000)));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createHasher } from "../../../../src/core/base/mod.ts";
 import {
@@ -23,9 +23,9 @@ function sourceOf(fill: readonly number[]): PageSource {
 const hashesOf = (first: number, fill: readonly number[]): BigUint64Array<ArrayBuffer> =>
   BigUint64Array.from(fill, (byte, nth) => pageHash(hasher, first + nth, new Uint8Array(pageSize).fill(byte)));
 
-test("a snapshot chunk contains the hashes of all its pages, but only the pages that differ on the receiver", () => {
+test("a snapshot chunk contains the hashes of all its pages, but only the pages that differ on the receiver", async () => {
   const bytes = fc.array(fc.nat(3), { maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, bytes, fc.integer({ min: 1, max: 12 }), (fill, own, first) => {
       const ask = { first, hashes: hashesOf(first, own.slice(first - 1)) };
       const decoded = decodePageChunk(encodePageChunk(sourceOf(fill), ask, hasher), hasher);

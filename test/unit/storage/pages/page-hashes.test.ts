@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createHasher } from "../../../../src/core/base/mod.ts";
 import { absent, PageHashes, PageMap, pageHash } from "../../../../src/core/storage/pages/mod.ts";
@@ -20,8 +20,8 @@ test("a database's checksum depends on the content and position of every page", 
   expect(database(1, 2) ^ pageHash(hasher, 2, page(2)) ^ pageHash(hasher, 2, page(9))).toBe(database(1, 9));
 });
 
-test("the page hash table returns the hashes that were set, and zero for other pages", () => {
-  fc.assert(
+test("the page hash table returns the hashes that were set, and zero for other pages", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 20_000 })), (pgnos) => {
       const hashes = new PageHashes();
       for (const pgno of pgnos) hashes.set(pgno, BigInt(pgno) * 3n);
@@ -34,8 +34,8 @@ test("the page hash table returns the hashes that were set, and zero for other p
   );
 });
 
-test("PageMap behaves like a standard Map and returns its keys sorted", () => {
-  fc.assert(
+test("PageMap behaves like a standard Map and returns its keys sorted", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 0xffff_ffff }), fc.integer({ min: -1, max: 9 }))),
       (pairs) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import {
@@ -90,8 +90,8 @@ function compare(index: PageIndex, plain: PlainIndex): void {
   }
 }
 
-test("the page index finds the same page versions as a linear search of the log", () => {
-  fc.assert(
+test("the page index finds the same page versions as a linear search of the log", async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 30 }), (entries) => {
       const index = new PageIndex(base);
       const plain = new PlainIndex();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
 import { wholeSchema } from "../../../../src/core/sql/words/mod.ts";
@@ -166,7 +166,7 @@ describe("the main-thread reader", () => {
       .tuple(result, table, where, tail)
       .map(([what, from, which, rest]) => `SELECT ${what} FROM ${from}${which}${rest}`);
     let answered = 0;
-    for (const one of fc.sample(sql, { numRuns: 400, seed: 7 })) {
+    for (const one of await fc.sample(sql, { numRuns: 400, seed: 7 })) {
       const end = quickly(one);
       if (end === "wasted" || end === "passed") continue;
       answered++;

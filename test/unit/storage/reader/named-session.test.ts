@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
 import { fill } from "../databases/databases-fixture.ts";
@@ -54,7 +54,7 @@ test("a transaction in a named database is unaffected by concurrent writes elsew
   for (const name of ["own", "twin"]) await run(name, "CREATE VIRTUAL TABLE words USING fts5(w)");
   const steps = fc.array(fc.tuple(statement, fc.constantFrom(...around)), { minLength: 1, maxLength: 6 });
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom("", "IMMEDIATE", "CONCURRENT"), steps, async (mode, drawn) => {
+    fc.property(fc.constantFrom("", "IMMEDIATE", "CONCURRENT"), steps, async (mode, drawn) => {
       const client = session("own");
       await client.send(`BEGIN ${mode}`);
       for (const [sql, happen] of drawn) {

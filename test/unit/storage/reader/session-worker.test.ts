@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
 import { makeImage } from "../background/image-fixture.ts";
@@ -322,7 +322,7 @@ test("randomly interleaved writes, transactions and checkpoints neither lose nor
   const operation = fc.constantFrom("write", "other write", "begin", "insert", "commit", "rollback", "checkpoint");
   const mode = fc.constantFrom("CONCURRENT", "DEFERRED");
   const steps = fc.array(fc.record({ operation, mode, at: fc.integer({ min: 0, max: 2 }) }), { maxLength: 40 });
-  const property = fc.asyncProperty(fc.boolean(), steps, async (isCapturing, all) => {
+  const property = fc.property(fc.boolean(), steps, async (isCapturing, all) => {
     await write("DROP TABLE IF EXISTS mark", "DROP TABLE IF EXISTS list");
     await write("CREATE TABLE mark(number INTEGER, pad)", "CREATE INDEX by_number ON mark(number)");
     await write("CREATE TABLE list(x)", "INSERT INTO list VALUES (1)");

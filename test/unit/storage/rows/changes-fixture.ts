@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { joinBytes } from "../../../../src/core/base/mod.ts";
 import { type ChangedTable, RecordKind, RowEncoder } from "../../../../src/core/storage/rows/mod.ts";
 

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RowCutter } from "../../../../src/core/storage/rows/mod.ts";
 import { changes, streamOf } from "./changes-fixture.ts";
 
-test("splitting row changes into chunks keeps their order, and each chunk describes the tables that it uses", () => {
-  fc.assert(
+test("splitting row changes into chunks keeps their order, and each chunk describes the tables that it uses", async () => {
+  await fc.assert(
     fc.property(
       changes,
       fc.integer({ min: 1, max: 2000 }),

@@ -90,8 +90,8 @@ function decode(bytes: Uint8Array): { readonly changes: readonly unknown[]; read
 }
 
 describe("the row change decoder", () => {
-  test("row changes round-trip through the encoder and the decoder", () => {
-    assert(
+  test("row changes round-trip through the encoder and the decoder", async () => {
+    await assert(
       property(changedTables, string(), (tables, sql) => {
         const encoder = new RowEncoder();
         encoder.begin();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { logIndex, memorySizes } from "../../../../src/core/base/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
@@ -552,8 +552,8 @@ describe("the reader pool under random schedules", () => {
     },
   );
 
-  test("under any schedule, the reader pool gives every read exactly one result and leaves no snapshot pinned", () => {
-    fc.assert(
+  test("under any schedule, the reader pool gives every read exactly one result and leaves no snapshot pinned", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const harness = poolOf(2, 5);
         const reads: ReadDouble[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, requestId } from "../../../../src/core/base/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
@@ -35,8 +35,8 @@ const request: fc.Arbitrary<StatementRequest> = fc.record({
 const comparable = (requests: readonly StatementRequest[]): unknown =>
   requests.map(({ body, ...others }) => ({ ...others, body: Buffer.from(body).toString("latin1") }));
 
-test("packing requests for a worker thread preserves them and deduplicates their options", () => {
-  fc.assert(
+test("packing requests for a worker thread preserves them and deduplicates their options", async () => {
+  await fc.assert(
     fc.property(fc.array(request, { maxLength: 5 }), (requests) => {
       const expected = comparable(requests);
       const { packed, transfer } = packRequests(requests);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type {
   ConnectionOptions,
@@ -58,7 +58,7 @@ describe("a database at its maximum page count", () => {
     "a full database fails the same requests in a group commit as when they run one by one (%s)",
     async (cache) => {
       const instance = await limited("PRAGMA max_page_count=14", ...(cache === "" ? [] : [cache]));
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(ask, { minLength: 2, maxLength: 10 }), (asks) => {
           const grouped = new GroupEngine(instance);
           const single = new GroupEngine(instance);

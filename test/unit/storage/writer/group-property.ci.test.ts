@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { firstInCi } from "../../../support/variants.ts";
@@ -17,7 +17,7 @@ test.each(firstInCi([true, false]))(
   "a group commit gives the same results and data as running its requests one by one (foreign keys: %s)",
   async (foreignKeys) => {
     const instance = await sqlite();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof({ weight: 12, arbitrary: ask }, load), { minLength: 1, maxLength: 12 }), (asks) => {
         const grouped = freshEngine(instance, foreignKeys);
         const single = freshEngine(instance, foreignKeys);

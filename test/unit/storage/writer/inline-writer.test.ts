@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createHasher, logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { Entropy } from "../../../../src/core/ports/mod.ts";
@@ -388,7 +388,7 @@ describe("the main-thread writer", () => {
   test("no row is lost when main-thread writes interleave with engine thread writes, checkpoints and crashes", async () => {
     const step = fc.constantFrom("engine", "inline", "inline", "checkpoint", "crash");
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         await node.execute({ sql: ["DELETE FROM t"] });
         let written = 0;
         for (const what of steps) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { joinBytes } from "../../../../src/core/base/mod.ts";
 import { RowCutter, RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
@@ -32,7 +32,7 @@ function piecesOf({ storage }: GroupEngine, bytesMax: number): Uint8Array[] {
   return pieces;
 }
 
-test("replaying each named database's change capture records reproduces its rows, however requests are grouped or undone", () => {
+test("replaying each named database's change capture records reproduces its rows, however requests are grouped or undone", async () => {
   const transfer = fc.record({
     sql: fc
       .constantFrom("COMMIT", "ROLLBACK")
@@ -43,7 +43,7 @@ test("replaying each named database's change capture records reproduces its rows
   const request = fc.tuple(fc.constantFrom(...databases), fc.oneof({ weight: 12, arbitrary: ask }, load, transfer));
   const groups = fc.array(fc.array(request, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 5 });
   const tables = ["t", "log", "parent", "late", "prompt", "auto", "extra"];
-  fc.assert(
+  await fc.assert(
     fc.property(groups, fc.boolean(), fc.integer({ min: 1, max: 300 }), (drawn, foreignKeys, bytesMax) => {
       const engine = recording(foreignKeys);
       engine.run(...databases.map((database) => within(database, { sql: schema })));

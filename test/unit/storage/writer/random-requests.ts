@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Ask, GroupEngine } from "./group-fixture.ts";
 
 /** Tables with triggers that fail in each way, foreign keys, and AUTOINCREMENT. */

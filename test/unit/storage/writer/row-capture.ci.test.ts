@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
 import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
 import { type LoaderServices, loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
@@ -206,7 +206,7 @@ test.each(firstInCi([true, false]))(
   async (foreignKeys) => {
     const instance = await sqlite();
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.array(fc.oneof({ weight: 12, arbitrary: ask }, load), { minLength: 1, maxLength: 4 }), {
           minLength: 1,
           maxLength: 6,

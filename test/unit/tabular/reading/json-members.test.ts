@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemberScanner } from "../../../../src/core/tabular/reading/json-members.ts";
 
@@ -25,8 +25,8 @@ function isObject(text: string): boolean {
 
 const object = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 3 }));
 
-test("an object's members are returned as compact JSON, however it is indented", () => {
-  fc.assert(
+test("an object's members are returned as compact JSON, however it is indented", async () => {
+  await fc.assert(
     fc.property(object, fc.constantFrom("", " ", "\t\r"), (value, indent) => {
       const members = Object.entries(value).map(([name, member]) => [name, JSON.stringify(member)]);
       expect(scanned(` ${JSON.stringify(value, null, indent)} `)).toEqual(members);
@@ -41,10 +41,10 @@ test("an object's numbers and repeated names are kept, and its escapes are norma
   ]);
 });
 
-test("a damaged object is accepted exactly if JSON.parse accepts it", () => {
+test("a damaged object is accepted exactly if JSON.parse accepts it", async () => {
   const inserted = fc.constantFrom("", ...'{}[]:,"\\0-.e x\n\0\u00a0', "{}", "null", '"a":');
   const edit = fc.tuple(fc.nat(), fc.nat(2), inserted);
-  fc.assert(
+  await fc.assert(
     fc.property(object, fc.array(edit, { minLength: 1, maxLength: 2 }), (value, edits) => {
       let text = JSON.stringify(value);
       for (const [place, removed, added] of edits) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { csvLines } from "../../../../src/core/tabular/reading/csv.ts";
 import { dateIn } from "../../../../src/core/tabular/reading/dates.ts";
@@ -42,10 +42,10 @@ describe("a CSV file", () => {
     expect(lengths).toEqual([8_000_000]);
   });
 
-  test("the CSV reader returns the written fields and their line numbers, regardless of chunk boundaries", () => {
+  test("the CSV reader returns the written fields and their line numbers, regardless of chunk boundaries", async () => {
     const field = fc.string({ unit: fc.constantFrom(...'a ,;\t|"\r\nü') });
     const records = fc.array(fc.array(field, { minLength: 2 }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         records,
         fc.constantFrom(...separators),
@@ -72,8 +72,8 @@ describe("a CSV file", () => {
     );
   });
 
-  test("arbitrary CSV input is either read or rejected with a readable error message", () => {
-    fc.assert(
+  test("arbitrary CSV input is either read or rejected with a readable error message", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'a1.,;\t" \n\0') }), (text) => {
         try {
           imported(text);
@@ -268,9 +268,9 @@ test.each([
 });
 
 describe("dates", () => {
-  test("an import converts dates in numeric and month-name formats to ISO 8601", () => {
+  test("an import converts dates in numeric and month-name formats to ISO 8601", async () => {
     const days = fc.date({ min: new Date("1900-01-01"), max: new Date("2200-01-01"), noInvalidDate: true });
-    fc.assert(
+    await fc.assert(
       fc.property(days, (date) => {
         const iso = date.toISOString().slice(0, 10);
         const [y, m, d] = iso.split("-").map(Number);
@@ -361,23 +361,23 @@ describe("an NDJSON file", () => {
     expect(imported(text, choices).slice(1)).toEqual([values, expect.stringMatching(warning)]);
   });
 
-  test("a JSON import stores nested values as compact JSON text, at any depth and with duplicate keys", () => {
+  test("a JSON import stores nested values as compact JSON text, at any depth and with duplicate keys", async () => {
     const stored = (json: string) => readingOf(Buffer.from(`[ { "a" : ${json} } , { } ]`)).firstRows[0]?.fields;
     const expectText = (json: string, text = json) => {
       expect(stored(json)).toEqual([{ type: "TEXT", text }]);
     };
     expectText("[".repeat(100_000) + "]".repeat(100_000));
     expectText('{"x": "\\u00e9", "x": 2}', '{"x":"é","x":2}');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.jsonValue()), (list) =>
         expectText(JSON.stringify(list, null, "\t"), JSON.stringify(list)),
       ),
     );
   });
 
-  test("an NDJSON import has one row per line for any values, and reports a truncated line", () => {
+  test("an NDJSON import has one row per line for any values, and reports a truncated line", async () => {
     const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue(), { minKeys: 1 }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(objects, (rows) => {
         const text = rows.map((row) => `${JSON.stringify({ ...row, a: 1 })}\n`).join("");
         expect(readingOf(Buffer.from(text)).rowCount).toBe(rows.length);

@@ -1,6 +1,6 @@
 /** An import never changes a value silently: random tables come back as they were written, or with a warning about the column. */
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Choices, creationOf, insertOf, readingOf, rowsOf } from "../../../../src/core/tabular/reading/mod.ts";
 
@@ -73,7 +73,7 @@ function imported(lines: readonly (readonly string[])[], separator: string, choi
 
 const seed = 43;
 
-test("an import either stores every value faithfully, or warns with the column, the number of values and a line", () => {
+test("an import either stores every value faithfully, or warns with the column, the number of values and a line", async () => {
   const tables = fc.tuple(country, between(2, 12)).chain(([where, length]) => {
     const kinds = [
       words,
@@ -91,7 +91,7 @@ test("an import either stores every value faithfully, or warns with the column, 
     });
     return fc.tuple(fc.constant(where), fc.array(column, { minLength: 1, maxLength: 4 }));
   });
-  fc.assert(
+  await fc.assert(
     fc.property(tables, ([{ separator }, columns]) => {
       const names = columns.map((_, at) => `col_${"abcd"[at]}`);
       const lines = (columns[0]?.cells ?? []).map((_, row) => [
@@ -113,7 +113,7 @@ test("an import either stores every value faithfully, or warns with the column, 
   );
 });
 
-test("a bank statement in CSV is imported correctly, whatever lines precede and follow the table", () => {
+test("a bank statement in CSV is imported correctly, whatever lines precede and follow the table", async () => {
   const exports = fc.tuple(country, fc.constantFrom(...signs, ...moneySigns)).chain(([where, form]) => {
     const note = fc.oneof(
       fc.constantFrom(
@@ -137,7 +137,7 @@ test("a bank statement in CSV is imported correctly, whatever lines precede and 
       isPadded: fc.boolean(),
     });
   });
-  fc.assert(
+  await fc.assert(
     fc.property(exports, ({ where, preamble, rows, footer, isPadded }) => {
       const lines = [
         ...preamble,
@@ -158,14 +158,14 @@ test("a bank statement in CSV is imported correctly, whatever lines precede and 
   );
 });
 
-test("a clean CSV table is imported completely and without warnings", () => {
+test("a clean CSV table is imported completely and without warnings", async () => {
   const plain: Country = { marks: ".", date: "Y-M-D", separator: "," };
   const kinds = fc.array(
     fc.constantFrom(words, integers, dates(plain), amounts(plain, "n -n"), groups(2, 999, "", "0")),
     { minLength: 2, maxLength: 6 },
   );
   const tables = kinds.chain((cells) => fc.array(fc.tuple(...cells), { minLength: 1, maxLength: 40, size: "max" }));
-  fc.assert(
+  await fc.assert(
     fc.property(tables, country, (table, { separator }) => {
       const names = table[0]?.map((_, at) => `col_${at}`) ?? [];
       const { file, rows, warnings } = imported([names, ...table.map((row) => row.map(([text]) => text))], separator);
@@ -178,14 +178,14 @@ test("a clean CSV table is imported completely and without warnings", () => {
   );
 });
 
-test("CSV cells of whitespace, quotes and special characters are imported unchanged or with a warning", () => {
+test("CSV cells of whitespace, quotes and special characters are imported unchanged or with a warning", async () => {
   const cell = fc.string({ unit: fc.constantFrom(...'ab  \t\u00a0\u3000\ufeff\\",#\n'), maxLength: 3 });
   const tables = between(1, 3).chain((width) => {
     const line = fc.array(cell, { minLength: width, maxLength: width });
     const names = fc.tuple(...["n", "v", "w"].slice(0, width).map((name) => fc.constantFrom(name, ` ${name}`, "")));
     return fc.tuple(fc.option(names), fc.array(line, { minLength: 1, maxLength: 4 }));
   });
-  fc.assert(
+  await fc.assert(
     fc.property(tables, ([head, lines]) => {
       const all = head === null ? lines : [head, ...lines];
       // A byte order mark belongs to the encoding, and a header has a name.

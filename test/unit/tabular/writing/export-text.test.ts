@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { csvLine, csvParts, jsonParts, tabbed, unguarded } from "../../../../src/core/tabular/writing/mod.ts";
 
@@ -11,18 +11,18 @@ describe("an export", () => {
     expect(tabbed([["=1", "a\tb"]])).toBe(`'=1\t"a\tb"`);
   });
 
-  test("a CSV export escapes formulas for spreadsheets that split at semicolons, tabs or line breaks", () => {
+  test("a CSV export escapes formulas for spreadsheets that split at semicolons, tabs or line breaks", async () => {
     const text = fc.string({ unit: fc.constantFrom(...'a=+-@;,\t\r\n "') });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(text, { minLength: 1 }), (row) => {
         expect(csvLine(row)).not.toMatch(/(?:^|[;\t\r\n])[ "]*[=+\-@]/);
       }),
     );
   });
 
-  test("an import can undo the formula escaping of a CSV export", () => {
+  test("an import can undo the formula escaping of a CSV export", async () => {
     const text = fc.string({ unit: fc.constantFrom(..."a=+-@;,\t\r\n \"'") });
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.constantFrom(",", ";", "\t", "|"), (value, separator) => {
         const field = csvLine([value], { separator }).slice(0, -2);
         const read = field.startsWith('"') ? field.slice(1, -1).replaceAll('""', '"') : field;
