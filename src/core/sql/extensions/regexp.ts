@@ -18,19 +18,26 @@ const workPerCheck = 2 ** 18;
 /** Smaller searches are not checked, because a checked one is slower. */
 const checkedWorkMin = 2 ** 22;
 
-interface Search {
-  readonly compiled: RE2JS;
-  readonly input: string;
+/** The internals of RE2 through which every search passes. Its engines read the text with `step`. */
+interface Engine {
+  executeEngine(input: { step(at: number): number }, ...rest: readonly unknown[]): unknown;
 }
 
-/** Returns a String object that checks for an interrupt while RE2 reads it, because RE2 has no hook for such a check. */
-function checkedText(text: string, readsPerCheck: number, check: () => void): string {
+/** Compiles a pattern whose searches check for an interrupt while they read the text. RE2 has no public hook for such a check. */
+function compileChecked(pattern: string, readsPerCheck: number, check: () => void): RE2JS {
+  const compiled = RE2JS.compile(pattern);
+  const engine: Engine = compiled.re2();
+  const execute = engine.executeEngine.bind(engine);
   let reads = 0;
-  const charCodeAt = (at: number): number => {
-    if (++reads % readsPerCheck === 0) check();
-    return text.charCodeAt(at);
+  engine.executeEngine = (input, ...rest) => {
+    const step = input.step.bind(input);
+    input.step = (at) => {
+      if (++reads % readsPerCheck === 0) check();
+      return step(at);
+    };
+    return execute(input, ...rest);
   };
-  return Object.assign(text, { charCodeAt });
+  return compiled;
 }
 
 /** Compiles patterns, and keeps the most recently used. */
@@ -39,8 +46,8 @@ class Patterns {
   /** The last pattern. Most statements have only one, and comparing its bytes saves a fifth of a scan with short texts. */
   #last: { readonly bytes: Uint8Array; readonly compiled: RE2JS } | null = null;
 
-  /** Returns the compiled pattern in argument `at`, and the input to give it. Throws if it is invalid, or the text too long for it. */
-  for(text: string, values: readonly SqlArgument[], at: number, context: FunctionContext): Search {
+  /** Returns the compiled pattern in argument `at`. Throws if it is invalid, or the text too long for it. */
+  for(text: string, values: readonly SqlArgument[], at: number, context: FunctionContext): RE2JS {
     const bytes = values[at]?.bytes ?? new Uint8Array();
     if (this.#last === null || !equalBytes(this.#last.bytes, bytes)) {
       const pattern = textAt(values, at);
@@ -50,10 +57,9 @@ class Patterns {
     const { compiled } = this.#last;
     const size = compiled.programSize();
     if (text.length * size > workMax) throw new Error("the text is too long for this pattern");
-    if (text.length * size <= checkedWorkMin) return { compiled, input: text };
+    if (text.length * size <= checkedWorkMin) return compiled;
     // An interrupt would leave the pattern's automata inconsistent, so this search compiles its own copy.
-    const input = checkedText(text, Math.ceil(workPerCheck / size), context.checkInterrupt);
-    return { compiled: RE2JS.compile(compiled.pattern()), input };
+    return compileChecked(compiled.pattern(), Math.ceil(workPerCheck / size), context.checkInterrupt);
   }
 
   #compile(pattern: string): RE2JS {
@@ -67,11 +73,11 @@ class Patterns {
 }
 
 /** Replaces all matches. `$1` to `$9` in the replacement stand for groups, `$0` for the whole match. */
-function replaceAll({ compiled, input }: Search, text: string, replacement: string, context: FunctionContext): string {
+function replaceAll(compiled: RE2JS, text: string, replacement: string, context: FunctionContext): string {
   // Every second part is a group's number.
   const parts = replacement.split(/\$(\d)/);
   const groups = compiled.groupCount();
-  const matcher = compiled.matcher(input);
+  const matcher = compiled.matcher(text);
   const replaced = new LimitedText();
   let from = 0;
   while (matcher.find()) {
@@ -92,13 +98,14 @@ function replaceAll({ compiled, input }: Search, text: string, replacement: stri
 export function regexpFunctions(): readonly SqlFunction[] {
   const patterns = new Patterns();
   const matches = (values: readonly SqlArgument[], patternAt: number, context: FunctionContext): boolean => {
-    const { compiled, input } = patterns.for(textAt(values, 1 - patternAt), values, patternAt, context);
-    return compiled.test(input);
+    const text = textAt(values, 1 - patternAt);
+    return patterns.for(text, values, patternAt, context).test(text);
   };
   const capture = (values: readonly SqlArgument[], context: FunctionContext): string | null => {
-    const { compiled, input } = patterns.for(textAt(values, 0), values, 1, context);
+    const text = textAt(values, 0);
+    const compiled = patterns.for(text, values, 1, context);
     const group = integerAt(values, 2, "the group");
-    const matcher = compiled.matcher(input);
+    const matcher = compiled.matcher(text);
     return group >= 0 && group <= compiled.groupCount() && matcher.find() ? matcher.group(group) : null;
   };
   return [

@@ -184,6 +184,12 @@ describe("long arguments", () => {
       `regexp_substr(${letters(9000)} || 'b', '(x?){500}ab')`,
       "ab",
     ],
+    [`regexp_like(${letters(100_000)}, '(a?){500}a[bc]')`, `regexp_like(${letters(9000)} || 'b', '(a?){500}a[bc]')`, 1],
+    [
+      `regexp_replace(${letters(100_000)}, '(a?){500}a$', '')`,
+      `length(regexp_replace(${letters(9000)} || 'b', '(x?){500}ab', ''))`,
+      8999,
+    ],
   ])("the slow function call %s can be interrupted while it runs", (slow, shorter, result) => {
     let checks = 0;
     writer.setInterrupt(() => checks++ > 30);
