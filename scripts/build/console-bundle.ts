@@ -38,7 +38,7 @@ function builtFile(path: string, bytes: Uint8Array): BuiltFile {
 /** Terser chooses names that compress better than esbuild's. It is slow, so the large views that load later do without it. */
 async function shrunk({ path, contents, text }: OutputFile): Promise<Uint8Array> {
   if (!/^(?:app|chunk-.*)\.js$/.test(basename(path))) return contents;
-  const { code = text } = await minify(text, { module: true, ecma: 2020, compress: false });
+  const { code = text } = await minify(text, { module: true, ecma: 2020 });
   return Buffer.from(code);
 }
 
