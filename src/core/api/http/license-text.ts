@@ -48,7 +48,6 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @noble/hashes                               MIT           Copyright (c) 2022 Paul Miller
 @noble/post-quantum                         MIT           Copyright (c) 2024 Paul Miller
 @opentelemetry/api                          Apache-2.0
-@opentelemetry/api-logs                     Apache-2.0
 @opentelemetry/core                         Apache-2.0
 @opentelemetry/exporter-metrics-otlp-grpc   Apache-2.0
 @opentelemetry/exporter-metrics-otlp-http   Apache-2.0
@@ -75,7 +74,7 @@ age-encryption                              BSD-3-Clause  Copyright 2023 The age
 asn1                                        MIT           Copyright (c) 2011 Mark Cavage,
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
-fflate                                      MIT           Copyright (c) 2023 Arjun Barrett
+fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
 hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
 jose                                        MIT           Copyright (c) 2018 Filip Skokan
 lodash.camelcase                            MIT           Copyright jQuery Foundation and other contributors
