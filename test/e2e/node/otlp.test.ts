@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ServerCredentials } from "@grpc/grpc-js";
-import { beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
@@ -29,6 +29,15 @@ const sendsTo = (endpoint: string, ...flags: readonly string[]): readonly string
 
 const metricsIn = ({ scopeMetrics }: Export) =>
   new Map(scopeMetrics.flatMap(({ metrics }) => metrics.map((metric) => [metric.name, metric])));
+
+test("the executable exports metrics where no node_modules can supply gRPC", async () => {
+  const collector = await startCollector();
+  const workingDir = workspace();
+  const flags = sendsTo(collector.endpoint, "-otlp-insecure");
+  const server = await ServerProcess.start({ runtime: "compiled", dir: join(workingDir, "data"), workingDir, flags });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  await eventually(() => expect(collector.exports.length).toBeGreaterThan(0));
+});
 
 describe.each(runtimesFor("deno"))("OTLP metrics export on %s", (runtime) => {
   test("the OTLP exporter pushes rqlite's counters and quolite's histograms, and flushes them on shutdown", async () => {
