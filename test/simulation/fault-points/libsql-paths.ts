@@ -204,7 +204,9 @@ const transaction =
       await stream.send(["ROLLBACK"]);
       return inAutocommit(stream)(sql);
     };
-    return { claim: commit === undefined ? [0] : committedBy(commit, verdicts.slice(1)), goOn };
+    const claim = commit === undefined ? [0] : committedBy(commit, verdicts.slice(1));
+    // A stream refuses the ROLLBACK of a transaction that may have been committed, so its client has to open another.
+    return commit?.type === "unknown" ? { claim } : { claim, goOn };
   };
 
 const inOneRequest: Path["run"] = async (client) => {
