@@ -16,9 +16,12 @@ export interface CallOptions {
   readonly key?: string | undefined;
 }
 
+// biome-ignore format: the corpus compares the text of this declaration with that of each release.
 /** The values of a statement, optionally followed by `CallOptions`. */
 export type CallParameters =
-  SqlParameters | readonly [...SqlInput[], CallOptions] | readonly [Readonly<Record<string, SqlInput>>, CallOptions];
+  | SqlParameters
+  | readonly [...SqlInput[], CallOptions]
+  | readonly [Readonly<Record<string, SqlInput>>, CallOptions];
 
 /** A row, keyed by column name. */
 export type Row = Record<string, SqlValue>;
