@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
@@ -11,6 +12,8 @@ const env = {
   GCE_METADATA_HOST: "127.0.0.1:9",
   // The type checker is written in Go, and spends a third of its time on garbage by default.
   GOGC: "400",
+  // libSQL's driver has no build for Python 3.15. pyenv would not find the file from the temporary directories of tests.
+  PYENV_VERSION: readFileSync(join(import.meta.dirname, ".python-version"), "utf8").trim(),
 };
 
 /** Without this cache, each thread of each embedded node compiles the TypeScript source again. It makes coverage imprecise. */
