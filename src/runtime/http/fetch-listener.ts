@@ -15,6 +15,8 @@ type Incoming = (IncomingMessage | Http2ServerRequest) & {
   rawBody?: Uint8Array;
   /** The client's address, if the request's socket doesn't know it. */
   remoteAddress?: string | undefined;
+  /** The target as it was sent, which `url` may hide from the adapter. */
+  target?: string;
 };
 type Listener = (incoming: Incoming, outgoing: ServerResponse | Http2ServerResponse) => void;
 type Adapter = HttpQuirks["getRequestListener"];
@@ -43,12 +45,15 @@ export class SocketInfo implements ConnectionInfo {
   }
 }
 
+/** The adapter rejects backslashes and encoded dot segments in a path, where they are ordinary characters to rqlite. */
+const mayBeRejected = /\\|%2e/i;
+
 /** Returns a listener for `node:http` or `node:http2` that passes requests to the app. */
 export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" | "2.0"): Listener {
   const listen = quirks.getRequestListener(
     // Always async. Otherwise an invalid response header would end the process, since the adapter doesn't catch that error.
     async (request, { incoming, outgoing }) => {
-      const raw = incoming.url ?? "/";
+      const { target: raw = "/" }: Incoming = incoming;
       // The adapter has resolved `..`, but rqlite's routes match the path as sent.
       if (!request.url.endsWith(raw)) Object.defineProperty(request, "url", { value: urlOf(raw) });
       if (version === "1.1" && !("rawBody" in incoming) && request.method !== "GET") {
@@ -62,7 +67,8 @@ export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" |
   );
   return (incoming, outgoing) => {
     const { rawBody, headers, url = "/" } = incoming;
-    incoming.url = url === "*" && incoming.method === "OPTIONS" ? "/" : escapeTarget(url);
+    incoming.target = url === "*" && incoming.method === "OPTIONS" ? "/" : escapeTarget(url);
+    incoming.url = mayBeRejected.test(url) ? "/" : incoming.target;
     // The adapter rejects a host that `URL` would normalize. The app still finds the original among the raw headers.
     if (version === "1.1") headers.host = "localhost";
     else {
