@@ -2,6 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BuildOptions, build } from "esbuild";
 import { nativeAddOns } from "../../scripts/build/native-add-ons.ts";
+import { eagerGrpc } from "../../scripts/build/otlp-exporter.ts";
 import { prefixedBuiltins } from "../../scripts/build/prefixed-builtins.ts";
 import { sqliteWasm } from "../../scripts/build/sqlite-wasm.ts";
 
@@ -15,7 +16,7 @@ export const nodeBundleOptions = {
   target: "es2024",
   mainFields: ["module", "main"],
   banner: { js: `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);` },
-  plugins: [prefixedBuiltins],
+  plugins: [prefixedBuiltins, eagerGrpc],
   logLevel: "warning",
 } satisfies BuildOptions;
 
