@@ -15,7 +15,7 @@ type Incoming = (IncomingMessage | Http2ServerRequest) & {
   rawBody?: Uint8Array;
   /** The client's address, if the request's socket doesn't know it. */
   remoteAddress?: string | undefined;
-  /** The target as it was sent, which `url` may hide from the adapter. */
+  /** The target as it was sent, whereas `url` is for the adapter. */
   target?: string;
 };
 type Listener = (incoming: Incoming, outgoing: ServerResponse | Http2ServerResponse) => void;
@@ -45,9 +45,6 @@ export class SocketInfo implements ConnectionInfo {
   }
 }
 
-/** The adapter rejects backslashes and encoded dot segments in a path, where they are ordinary characters to rqlite. */
-const mayBeRejected = /\\|%2e/i;
-
 /** Returns a listener for `node:http` or `node:http2` that passes requests to the app. */
 export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" | "2.0"): Listener {
   const listen = quirks.getRequestListener(
@@ -68,7 +65,8 @@ export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" |
   return (incoming, outgoing) => {
     const { rawBody, headers, url = "/" } = incoming;
     incoming.target = url === "*" && incoming.method === "OPTIONS" ? "/" : escapeTarget(url);
-    incoming.url = mayBeRejected.test(url) ? "/" : incoming.target;
+    // The adapter rejects encoded dot segments, which are ordinary names to rqlite.
+    incoming.url = incoming.target.replace(/%2e/gi, ".");
     // The adapter rejects a host that `URL` would normalize. The app still finds the original among the raw headers.
     if (version === "1.1") headers.host = "localhost";
     else {
@@ -136,11 +134,9 @@ const errorHandler = (error: unknown): Response =>
 
 const urlOf = (raw: string): string => (raw.startsWith("/") ? `http://localhost${raw}` : raw);
 
-/** Returns a subclass of a response class that corrects how the adapter sends headers and bodies. */
+/** Returns a subclass of a response class that corrects how the adapter sends headers. */
 export function plainResponse<Class extends typeof ServerResponse | typeof Http2ServerResponse>(Base: Class): Class {
   return class extends (Base as typeof ServerResponse) {
-    #isStream = false;
-
     /** Writes header names as `Content-Type`: `Headers` objects have them in lower case. */
     override writeHead(status: number, ...rest: readonly unknown[]): this {
       const named = rest.map((given) =>
@@ -149,23 +145,6 @@ export function plainResponse<Class extends typeof ServerResponse | typeof Http2
           : given,
       );
       return Reflect.apply(super.writeHead, this, [status, ...named]);
-    }
-
-    /** Called by the adapter before the first chunk of a stream. */
-    override flushHeaders(): void {
-      this.#isStream = true;
-      super.flushHeaders();
-    }
-
-    override end(...rest: unknown[]): this {
-      const [body] = rest;
-      // If a stream fails, the adapter would append the error's text and end the response normally. Close the
-      // connection instead.
-      if (this.#isStream && body !== undefined) {
-        this.destroy(new Error("the response was interrupted"));
-        return this;
-      }
-      return Reflect.apply(super.end, this, rest);
     }
   } as typeof ServerResponse as Class;
 }

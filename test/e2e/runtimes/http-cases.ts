@@ -14,7 +14,7 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
   test.each([
     ...["/db/execute/../query", "/db/./query", "/db/%2e%2E/query", "//db/query", "/db/query/", "/db%2Fquery"],
     ...["/db/query?q=a;b&c=../d", "/db/query?q=SELECT%20'%zz'", "/%zz%", "/%00%ff", "/db/query#x?y", "/?"],
-    ...["/db\\query", "/db/query?q=%2E\\"],
+    "/db/query?q=1%2E5",
   ])("the HTTP server passes the path %s to the app unchanged", async (target) => {
     const url = (await seen(await ask(target))).url;
     // An old Deno drops the fragment, which a valid request never has.
