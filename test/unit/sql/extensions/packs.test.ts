@@ -177,6 +177,11 @@ describe("long arguments", () => {
       expect(answer(`${name}(${letters(2_000_000)}, ${other})`)).toBe(0);
   });
 
+  // re2js 2.12 and later stop at 250, so they would reject patterns that our releases have accepted.
+  test("a regular expression can nest 500 groups", () => {
+    expect(answer(`regexp_like('a', '${"(".repeat(500)}a${")".repeat(500)}')`)).toBe(1);
+  });
+
   test.each([
     ["sha512(zeroblob(60000000))", "length(sha512(zeroblob(3000000)))", 64],
     [
