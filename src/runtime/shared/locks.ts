@@ -35,7 +35,7 @@ function lockFile(path: string): Outcome<() => void> {
   try {
     // SQLite would create the file for everybody to read.
     if (!fs.existsSync(path)) fs.appendFileSync(path, "", { mode: 0o600 });
-    database = new (loadSqlite().DatabaseSync)(path);
+    database = openDatabase(path);
     // A journal in a file would need free space on the disk.
     database.exec("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE");
   } catch (error) {
@@ -48,6 +48,16 @@ function lockFile(path: string): Outcome<() => void> {
   return done(() => {
     if (databases.delete(lock)) lock.close();
   });
+}
+
+/** Deno 2.9.10 refuses a path with a symbolic link. The real path comes second, because Deno's permissions may not include it. */
+function openDatabase(path: string): DatabaseSync {
+  const sqlite = loadSqlite();
+  try {
+    return new sqlite.DatabaseSync(path);
+  } catch {
+    return new sqlite.DatabaseSync(fs.realpathSync(path));
+  }
 }
 
 /** Loads `node:sqlite` without Node 22's warning that it is experimental. */
