@@ -13,7 +13,7 @@ import { npmInstall } from "./packages.ts";
  */
 export async function application(packages: readonly string[], how: "links" | "copies"): Promise<string> {
   const digest = createHash("sha256").update(packages.join()).digest("hex").slice(0, 8);
-  const install = (dir: string) => npmInstall(dir, packages, "2026-12-25", how === "links" ? 240_000 : 900_000);
+  const install = (dir: string) => npmInstall(dir, packages, "2027-01-05", how === "links" ? 240_000 : 900_000);
   const cached = join(await cachedDir(`${packages[0]}-${digest}`, install), "node_modules");
   if (how === "copies") {
     const tempDir = installed(packageDir);
