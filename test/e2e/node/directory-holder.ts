@@ -23,6 +23,16 @@ async function openDir(dir: string): Promise<string> {
   }
 }
 
+/** Begins again if a file disappears, because the database's threads rename the files that they preallocate. */
+function copy(dir: string, attemptsLeft = 5): void {
+  try {
+    cpSync(dir, `${dir}-copy`, { recursive: true });
+  } catch (error) {
+    if (attemptsLeft === 1 || Object(error).code !== "ENOENT") throw error;
+    copy(dir, attemptsLeft - 1);
+  }
+}
+
 async function perform(command: string, dir: string): Promise<unknown> {
   switch (command) {
     case "open":
@@ -30,7 +40,7 @@ async function perform(command: string, dir: string): Promise<unknown> {
     case "close":
       return db?.close();
     case "copy":
-      return cpSync(dir, `${dir}-copy`, { recursive: true });
+      return copy(dir);
     case "spawn":
       return spawn("sleep", ["600"], { stdio: "ignore" }).pid;
     case "open-in-thread":

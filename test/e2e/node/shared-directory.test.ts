@@ -92,7 +92,7 @@ describe.runIf(process.platform === "linux")("on Linux", () => {
       const cwd = workspace();
       const [owner, other] = [startApplication(first, cwd), startApplication(second, cwd)];
       expect(await owner.ask("open data")).toBe("opened");
-      await owner.ask("copy data");
+      expect(await owner.ask("copy data")).toBe("done");
       expect(await other.ask("open data")).toBe("in use");
       expect(await other.ask("open data-copy")).toBe("opened");
       await other.ask("close");
