@@ -190,7 +190,10 @@ const transaction =
     for (const sqls of split([begin, ...client.statements])) {
       verdicts.push(...(await stream.send(sqls)));
       // No client goes on after the request with its BEGIN has failed.
-      if (verdicts[0]?.type !== "done") return { claim: [0], goOn: inAutocommit(stream) };
+      if (verdicts[0]?.type === "done") continue;
+      // As in SQLite, the statements behind a failed BEGIN commit one by one.
+      const claim = verdicts[0]?.type === "failed" ? oneByOne(verdicts.slice(1)) : [0];
+      return { claim, goOn: inAutocommit(stream) };
     }
     requireNoneAfterTimeout(verdicts);
     const commits = recovery === "commits anyway" || firstFailure(verdicts).type === "done";
