@@ -208,8 +208,8 @@ const transaction =
       return inAutocommit(stream)(sql);
     };
     const claim = commit === undefined ? [0] : committedBy(commit, verdicts.slice(1));
-    // A stream refuses the ROLLBACK of a transaction that may have been committed, so its client has to open another.
-    return commit?.type === "unknown" ? { claim } : { claim, goOn };
+    // Over HTTP, a stream refuses the ROLLBACK of a transaction that may have been committed, so its client has to open another.
+    return commit?.type === "unknown" && stream instanceof HttpStream ? { claim } : { claim, goOn };
   };
 
 const inOneRequest: Path["run"] = async (client) => {
