@@ -52,7 +52,7 @@ async function afterLoss(restarts: number) {
     kept.close();
   };
   const restoreHub = () => hub.close().then(() => start("image", hubOptions));
-  return { replica, startReplica, restoreHub, expectKept };
+  return { replica, startReplica, restoreHub, keptPath, expectKept };
 }
 
 test("calls, live queries, change streams and the HTTP API outlive the replacement", async () => {
@@ -90,4 +90,14 @@ test.for(
   await insert(await restoreHub(), rows);
   await shows(await startReplica(), ["old", ...rows].join(" "));
   expectKept();
+});
+
+test("a replica follows a hub whose next write overwrites everything that differs", async () => {
+  const { replica, startReplica, restoreHub, keptPath } = await afterLoss(1);
+  await replica.close();
+  const hub = await restoreHub();
+  await insert(hub, ["aaaa", "bbbb"]);
+  await hub.execute("UPDATE t SET x = upper(x) WHERE x <> 'old'");
+  await shows(await startReplica(), "old AAAA BBBB");
+  expect(existsSync(keptPath)).toBe(false);
 });

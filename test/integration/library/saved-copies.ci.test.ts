@@ -92,6 +92,15 @@ async function startSite() {
       fleet.copy("image", "hub");
       hub = await fleet.hub("hub", hubOptions);
     },
+    /** Restores the hub twice, with one write after each restore, so that the replica saves two copies. */
+    async restoreHubTwice(): Promise<void> {
+      for (const row of ["first", "second"]) {
+        await this.restoreHub();
+        // The second hub reuses the term of the first, so its write could overwrite the lost one before the replica notices.
+        await shows(replica, "old");
+        await this.write(`old ${row}`);
+      }
+    },
     /** Restores the hub and forces both nodes into a recovered cluster, which makes the replica a survivor. It comes back after `hubWrites`. */
     async recover(hubWrites: number): Promise<void> {
       await replica.close();
@@ -150,10 +159,7 @@ test("a second restore keeps the first copy, and /status lists both", async () =
   const site = await startSite();
   site.takeImage();
   await site.write("old lost");
-  for (const row of ["first", "second"]) {
-    await site.restoreHub();
-    await site.write(`old ${row}`);
-  }
+  await site.restoreHubTwice();
   expect(site.valueIn("replaced-1.sqlite", allRows)).toBe("old lost");
   expect(site.valueIn("replaced.sqlite", allRows)).toBe("old first");
   const listed = (name: string): object => ({
@@ -175,10 +181,11 @@ test("an erasure takes only the dropped databases out of each copy", async () =>
   await site.create("brief");
   await site.erase("brief");
   await site.write("old lost");
-  for (const row of ["first", "second"]) {
-    await site.restoreHub();
-    await site.write(`old ${row}`);
-  }
+  await site.restoreHubTwice();
+  // After a drop, the replica can't tell lost databases from dropped ones any more.
+  await expect
+    .poll(() => site.fleet.lines.join())
+    .toMatch(/replaced-1.sqlite has databases that the cluster has lost.*: lost/);
   await administer(site.hub(), "/databases/renamed", '{"name": "moved"}', "PATCH");
   for (const name of ["reused", "clone", "dropped"]) await administer(site.hub(), `/databases/${name}`, "", "DELETE");
   await site.create("reused", "NEW-TENANT");
@@ -188,7 +195,6 @@ test("an erasure takes only the dropped databases out of each copy", async () =>
   expect(site.valueIn("replaced-1.sqlite", allNames)).toBe("lost renamed template");
   expect(site.valueIn("replaced.sqlite", allNames)).toBe("renamed template");
   expect(site.valueIn("replaced-1.sqlite", allRows)).toBe("old lost");
-  expect(site.fleet.lines.join()).toMatch(/replaced-1.sqlite has databases that the cluster has lost.*: lost/);
   await administer(site.hub(), "/db/load", new Blob([readFileSync(site.path("replaced-1.sqlite"))]));
   const query = encodeURIComponent("SELECT x, count(*) FROM t GROUP BY x");
   for (const name of ["lost", "template"]) {
