@@ -7,15 +7,13 @@ import type { SeedRange, SeedResult } from "./seed-runner.ts";
  * The simulator runs much code only briefly and makes many short-lived buffers. These settings of V8 and of glibc's allocator suit
  * that: buffers are freed on the thread that allocates the next ones, and freed memory is reused instead of being returned to the system.
  */
-const v8Flags = process.versions.v8.startsWith("13.")
-  ? [
-      "--no-concurrent-array-buffer-sweeping",
-      "--no-parallel-scavenge",
-      "--no-lazy-feedback-allocation",
-      "--max-valid-polymorphic-map-count=10",
-      "--no-wasm-inlining",
-    ]
-  : [];
+const v8Flags = [
+  "--no-concurrent-array-buffer-sweeping",
+  "--no-parallel-scavenge",
+  "--no-lazy-feedback-allocation",
+  "--max-valid-polymorphic-map-count=10",
+  "--no-wasm-inlining",
+];
 /**
  * V8 counts the whole memory of each SQLite instance against twice this limit, although most of it is an untouched stack. A large cluster
  * has hundreds of instances, so with the default limit V8 would collect garbage without pause.

@@ -3,8 +3,8 @@
  * every 64 MB of new buffers. Simulated disks and instances of SQLite make so many that this took half of the simulator's time.
  */
 export const roomyHeap: readonly string[] = [
-  // Other versions of V8 refuse the flag.
-  ...(process.versions.v8.startsWith("13.") ? ["--external-memory-accounted-in-global-limit"] : []),
+  // Deno has a newer V8, which refuses the flag.
+  ...("deno" in process.versions ? [] : ["--external-memory-accounted-in-global-limit"]),
   "--initial-old-space-size=256",
   "--min-semi-space-size=32",
 ];
