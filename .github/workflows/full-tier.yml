@@ -24,7 +24,8 @@ jobs:
     container:
       image: node:26-bookworm
       options: --privileged --init
-    timeout-minutes: 150
+    # On two cores, the longest step alone takes 50 minutes, and a shard has about 14 steps.
+    timeout-minutes: 330
     steps:
       - uses: actions/checkout@v5
         with:
