@@ -179,10 +179,11 @@ export class StatementRunner {
     ) {
       context.setLimit(null);
       connection.setTableRules(undefined);
-      // Preparing a PRAGMA may have changed a setting.
       connection.resetState();
       return move("writer");
     }
+    // `onlyReads` has prepared the PRAGMAs, whose settings must not apply to the statements before them.
+    connection.settings.restore({});
     const scope =
       body.hrana === undefined ? new Scope(context, "read", false) : new SnapshotScope(context, "read", false);
     return new Run(scope, "query", body, options, limit);

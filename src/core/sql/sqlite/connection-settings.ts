@@ -70,7 +70,11 @@ export class Settings implements ChangeableSettings {
   }
 
   restore(before: ConnectionSettings): void {
-    for (const pragma of this.#arguments.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
+    for (const pragma of this.#arguments.keys()) {
+      const value = before[pragma] ?? this.#initial(pragma);
+      this.#arguments.set(pragma, value);
+      this.#setPragma(pragma, value);
+    }
   }
 
   suspendForeignKeys(): void {

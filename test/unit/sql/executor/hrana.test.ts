@@ -368,6 +368,22 @@ test("describing a PRAGMA through Hrana doesn't change the setting", () => {
   expect([triggers?.response.result, keys?.response.result]).toMatchObject([rows(1), rows(1)]);
 });
 
+test.each([
+  ["OFF", "ON", 1],
+  ["ON", "OFF", 0],
+])(
+  "case_sensitive_like stays %s in a stream's next request after describing its opposite",
+  (set, described, matches) => {
+    const database = open();
+    const description = { type: "describe", sql: `PRAGMA case_sensitive_like=${described}` };
+    const { baton } = JSON.parse(
+      run(database, { requests: [execute(`PRAGMA case_sensitive_like=${set}`), description] }),
+    );
+    const [like] = resultsOf(run(database, { baton, requests: [execute("SELECT 'a' LIKE 'A'")] }));
+    expect(like?.response.result).toMatchObject(rows(matches));
+  },
+);
+
 test("a Hrana cursor streams one line per row, and returns a baton for the next request", () => {
   const database = open();
   const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) SELECT i FROM n";

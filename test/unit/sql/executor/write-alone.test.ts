@@ -83,6 +83,18 @@ describe("explicit transactions in a request that runs outside a group commit", 
     expect(made.startRead("request", bodyOf(["PRAGMA case_sensitive_like=1", "DELETE FROM t"]))).toBe("not-read-only");
     expect(made.query(["SELECT 'a' LIKE 'A'"])).toContain("[[1]]");
   });
+
+  test.each([
+    ["case_sensitive_like=1", "SELECT 'a' LIKE 'A'", 1, 0],
+    ["foreign_keys=1", "PRAGMA foreign_keys", 0, 1],
+  ])("PRAGMA %s in a request without writes applies only to the later reads", (pragma, read, before, after) => {
+    const made = database(false);
+    expect(JSON.parse(made.read("request", bodyOf([read, `PRAGMA ${pragma}`, read]))).results).toMatchObject([
+      { values: [[before]] },
+      {},
+      { values: [[after]] },
+    ]);
+  });
 });
 
 describe("a write whose RETURNING rows can't be encoded as JSON", () => {
