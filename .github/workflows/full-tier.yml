@@ -24,7 +24,7 @@ jobs:
     container:
       image: node:26-bookworm
       options: --privileged --init
-    # On two cores, the longest step alone takes 50 minutes, and a shard has about 14 steps.
+    # On two cores, a single step can take 50 minutes, and a shard has about 14 steps.
     timeout-minutes: 330
     steps:
       - uses: actions/checkout@v5

@@ -4,8 +4,10 @@
  * Usually a message names another term for a committed entry, or an entry doesn't fit the pages. But a leader that has also forgotten
  * its term uses that term again, and its log then looks like a part of this node's. So a member asks a leader that seems to be behind
  * for its commit index, and compares checksums with a leader that has sent no pages since they got in touch.
- * An entry has only the checksum after it, so one that overwrites everything that differs fits, and the lost writes go unnoticed. Holding
- * entries back until the checksums are compared would close that gap, but delay every replica after every reconnection.
+ *
+ * An entry carries the checksum that the database has once the entry is applied, but not the one before. So an entry that overwrites
+ * everything that differs fits, and the lost writes go unnoticed. Holding entries back until the checksums are compared would close that
+ * gap, but delay every replica after every reconnection.
  *
  * This class gathers that evidence, and retries a member's replacement until it succeeds. A guest leaves both to its hub.
  */
