@@ -1,11 +1,12 @@
 /** An embedded read replica whose hub comes back with an earlier state of its disk. */
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { freePort } from "../../support/free-port.ts";
+import { SlowLink } from "../../support/slow-link.ts";
 import { open } from "../../support/this-runtime.ts";
 import { firstInCi } from "../../support/variants.ts";
 
@@ -13,6 +14,13 @@ vi.setConfig({ testTimeout: 60_000 });
 const all = "SELECT group_concat(x, ' ') AS xs FROM t";
 const rowsOf = async (db: Database): Promise<unknown> => (await db.query(all))[0]?.xs;
 const shows = (db: Database, rows: string) => expect.poll(() => rowsOf(db), { timeout: 30_000 }).toBe(rows);
+
+function rowsIn(path: string): unknown {
+  const file = new DatabaseSync(path);
+  const rows = file.prepare(all).get()?.xs;
+  file.close();
+  return rows;
+}
 
 async function insert(db: Database, rows: readonly string[]): Promise<void> {
   for (const row of rows) await db.execute("INSERT INTO t VALUES(?)", row);
@@ -29,8 +37,14 @@ async function afterLoss(restarts: number) {
     onTestFinished(() => db.close());
     return db;
   };
-  const hubOptions = { nodeId: "hub", raftAddr: `127.0.0.1:${await freePort()}` };
-  const member = { nodeId: "replica", raftAddr: `127.0.0.1:${await freePort()}`, join: [hubOptions.raftAddr] };
+  const link = new SlowLink();
+  onTestFinished(() => link.close());
+  const addresses = async (side: "site" | "outside") => {
+    const port = await freePort();
+    return { raftAddr: `127.0.0.1:${port}`, raftAdvAddr: await link.addressOf(port, side) };
+  };
+  const hubOptions = { nodeId: "hub", ...(await addresses("outside")) };
+  const member = { nodeId: "replica", ...(await addresses("site")), join: [hubOptions.raftAdvAddr] };
   const startReplica = () => start("replica", { ...member, raftNonVoter: true, level: "none" });
   let hub = await start("hub", hubOptions);
   const replica = await startReplica();
@@ -47,12 +61,10 @@ async function afterLoss(restarts: number) {
   expect(existsSync(keptPath)).toBe(false);
   const expectKept = (): void => {
     expect(lines.filter((line) => line.includes(keptPath))).toHaveLength(1);
-    const kept = new DatabaseSync(keptPath);
-    expect(kept.prepare(all).get()?.xs).toBe("old lost lost");
-    kept.close();
+    expect(rowsIn(keptPath)).toBe("old lost lost");
   };
   const restoreHub = () => hub.close().then(() => start("image", hubOptions));
-  return { replica, startReplica, restoreHub, keptPath, expectKept };
+  return { replica, link, root, startReplica, restoreHub, keptPath, expectKept };
 }
 
 test("calls, live queries, change streams and the HTTP API outlive the replacement", async () => {
@@ -92,12 +104,22 @@ test.for(
   expectKept();
 });
 
-test("a replica follows a hub whose next write overwrites everything that differs", async () => {
-  const { replica, startReplica, restoreHub, keptPath } = await afterLoss(1);
-  await replica.close();
+test("only a backup keeps the lost writes if the hub's next write overwrites everything that differs", async () => {
+  const { replica, link, root, restoreHub, keptPath } = await afterLoss(1);
+  const changes = replica.changes()[Symbol.asyncIterator]();
+  await changes.next();
+  link.goOffline();
+  const backupPath = join(root, "backup.sqlite");
+  writeFileSync(backupPath, await (await replica.fetch("/db/backup?noleader")).bytes());
   const hub = await restoreHub();
+  // The hub repeats the replica's history with other rows, so that the UPDATE is the first entry that the replica lacks.
   await insert(hub, ["aaaa", "bbbb"]);
+  await hub.changes()[Symbol.asyncIterator]().next();
   await hub.execute("UPDATE t SET x = upper(x) WHERE x <> 'old'");
-  await shows(await startReplica(), "old AAAA BBBB");
+  link.goOnline();
+  link.disconnect();
+  await shows(replica, "old AAAA BBBB");
+  expect((await changes.next()).value).toMatchObject({ type: "commit" });
   expect(existsSync(keptPath)).toBe(false);
+  expect(rowsIn(backupPath)).toBe("old lost lost");
 });
