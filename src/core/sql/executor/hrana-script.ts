@@ -254,12 +254,15 @@ export class HranaScript implements ResultSink {
     }
     const settings = connection.settings.changed();
     const prepared = connection.describing(() => this.#scope.prepare(sql, 0));
-    if (!prepared.ok) return prepared.error;
+    // A PRAGMA takes effect while it is prepared, even if a syntax error follows.
+    if (!prepared.ok) {
+      if (new WordReader(sql).take("pragma")) connection.settings.restore(settings);
+      return prepared.error;
+    }
     const { statement } = prepared.value;
     if (statement === null) return noStatement;
     this.#sink.description(statement);
     statement.release();
-    // A PRAGMA may have taken effect already.
     if (statement.outsideTransaction) connection.settings.restore(settings);
     return null;
   }

@@ -182,7 +182,7 @@ export class StatementRunner {
       connection.resetState();
       return move("writer");
     }
-    // `onlyReads` has prepared the PRAGMAs, whose settings must not apply to the statements before them.
+    // If `onlyReads` has prepared a PRAGMA, its setting must not apply to the statements before it.
     connection.settings.restore({});
     const scope =
       body.hrana === undefined ? new Scope(context, "read", false) : new SnapshotScope(context, "read", false);

@@ -384,6 +384,24 @@ test.each([
   },
 );
 
+test("describing a PRAGMA that is followed by a syntax error doesn't change the setting", () => {
+  const requests = [{ type: "describe", sql: "PRAGMA foreign_keys=OFF x" }, execute("PRAGMA foreign_keys")];
+  const [description, keys] = resultsOf(run(open(), { requests }));
+  expect(description?.type).toBe("error");
+  expect(keys?.response.result).toMatchObject(rows(1));
+});
+
+test.each([
+  ["case_sensitive_like", "''"],
+  ["case_sensitive_like", "'1; DROP TABLE bar'"],
+  ["case_sensitive_like", "'1''; DROP TABLE bar; --'"],
+  ["auto_vacuum", "'0; DROP TABLE bar'"],
+])("the argument in PRAGMA %s=%s is not run as SQL when the setting is restored", (name, argument) => {
+  const description = { type: "describe", sql: "PRAGMA foreign_keys=1" };
+  const requests = [execute(`PRAGMA ${name}=${argument}`), description, execute("SELECT count(*) FROM bar"), close];
+  expect(resultsOf(run(open(), { requests })).map(({ type }) => type)).toEqual(["ok", "ok", "ok", "ok"]);
+});
+
 test("a Hrana cursor streams one line per row, and returns a baton for the next request", () => {
   const database = open();
   const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) SELECT i FROM n";
