@@ -252,18 +252,12 @@ export class HranaScript implements ResultSink {
       this.#sink.description(null);
       return null;
     }
-    const settings = connection.settings.changed();
     const prepared = connection.describing(() => this.#scope.prepare(sql, 0));
-    // A PRAGMA takes effect while it is prepared, even if a syntax error follows.
-    if (!prepared.ok) {
-      if (new WordReader(sql).take("pragma")) connection.settings.restore(settings);
-      return prepared.error;
-    }
+    if (!prepared.ok) return prepared.error;
     const { statement } = prepared.value;
     if (statement === null) return noStatement;
     this.#sink.description(statement);
     statement.release();
-    if (statement.outsideTransaction) connection.settings.restore(settings);
     return null;
   }
 

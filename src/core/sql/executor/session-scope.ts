@@ -215,8 +215,6 @@ export class SessionScope extends Scope {
     this.#beganMs = this.context.clock.monotonicMs();
     this.#chooseRowIds();
     const prepared = super.prepare(sql, from, tape);
-    // A PRAGMA may take effect before its syntax error is found, and would do so on the writer too.
-    if (!prepared.ok && !this.connection.settings.isUntouched) tape?.spoil();
     const { statement, tail } = prepared.ok ? prepared.value : { statement: null, tail: from };
     if (statement === null || isOrdinary(statement, sql.subarray(from, tail))) return prepared;
     this.isAltered = true;

@@ -183,7 +183,7 @@ export class StatementRunner {
       return move("writer");
     }
     // If `onlyReads` has prepared a PRAGMA, its setting must not apply to the statements before it.
-    connection.settings.restore({});
+    connection.settings.reset();
     const scope =
       body.hrana === undefined ? new Scope(context, "read", false) : new SnapshotScope(context, "read", false);
     return new Run(scope, "query", body, options, limit);

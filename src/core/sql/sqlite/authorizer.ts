@@ -37,6 +37,8 @@ export class Authorizer {
   readonly isWriter: boolean;
   /** True while a VACUUM runs: VACUUM attaches a nameless database of its own. */
   vacuuming = false;
+  /** True while statements are prepared that won't run. */
+  isDescribing = false;
   /** True for a named database, which may attach others. */
   readonly isNamed: boolean;
   /** True once the authorizer has seen `mayLoadContent`, until the schema is forgotten. */
@@ -167,14 +169,16 @@ export class Authorizer {
   #authorizePragma(name: string, argument: string | null, database: string | null): Verdict {
     const rule = pragmaRules[name];
     if (this.#facts !== null) {
-      this.#facts.answer ??= pragmaAnswer(name, argument, database);
+      this.#facts.answer ??= pragmaAnswer(name, argument, database, this.isDescribing);
       this.#facts.setsPragma ||= rule?.kind === "setting" && argument !== null;
     }
     if (rule?.kind === "refused") return this.#refuse(`PRAGMA ${name} is not supported: ${rule.why}`);
     // A table-valued function such as `pragma_journal_mode` reads the value itself.
     if (argument === null) return Verdict.ok;
     if (rule?.kind === "reading") return this.#refuse(`PRAGMA ${name} can't be set: ${rule.why}`);
-    if (rule?.kind === "setting") return this.#owner.settings.admit(name, argument) ? Verdict.ok : Verdict.ignore;
+    // SQLite applies a setting while it prepares the PRAGMA, and not every effect of that can be undone.
+    if (rule?.kind === "setting")
+      return !this.isDescribing && this.#owner.settings.admit(name, argument) ? Verdict.ok : Verdict.ignore;
     return rule?.kind === "fixed" || rule?.kind === "constant" ? Verdict.ignore : Verdict.ok;
   }
 
@@ -185,10 +189,16 @@ export class Authorizer {
 }
 
 /** Returns the query that runs in place of a PRAGMA, or null. */
-function pragmaAnswer(name: string, argument: string | null, database: string | null): string | null {
+function pragmaAnswer(
+  name: string,
+  argument: string | null,
+  database: string | null,
+  isDescribing: boolean,
+): string | null {
   const rule = pragmaRules[name];
   if (rule?.kind === "constant") return `SELECT '${rule.value}' AS ${name}`;
-  if (rule?.kind === "fixed" && rule.returnsValue && argument !== null) return `PRAGMA ${name}`;
+  const isIgnored = rule?.kind === "fixed" || (rule?.kind === "setting" && isDescribing);
+  if (isIgnored && rule.returnsValue && argument !== null) return `PRAGMA ${name}`;
   if (name !== "table_list") return null;
   const table = argument === null ? "" : quotedText(argument);
   const where = database === null ? "" : `WHERE schema = ${quotedText(database)} COLLATE NOCASE`;

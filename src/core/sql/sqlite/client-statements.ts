@@ -61,7 +61,6 @@ export class ClientStatements {
   readonly #cache = new StatementCache<Statement>();
   /** The `replayableFunctions` that the connection has. They are added on first use, because SQLite's own are faster. */
   readonly #replayable = new Set<string>();
-  #isDescribing = false;
   /** The result of `#indexedLiterals`, with the generation of the schema for which it holds. */
   #indexed: { readonly generation: number; readonly literals: IndexedLiterals } | null = null;
 
@@ -87,11 +86,11 @@ export class ClientStatements {
   }
 
   describing<T>(work: () => T): T {
-    this.#isDescribing = true;
+    this.#owner.authorizer.isDescribing = true;
     try {
       return work();
     } finally {
-      this.#isDescribing = false;
+      this.#owner.authorizer.isDescribing = false;
     }
   }
 
@@ -131,7 +130,7 @@ export class ClientStatements {
     if (statement === null) return prepared;
     statement.guard = this.#parts.tableGuard;
     // A statement that is only described has no first step.
-    const refusal = this.#isDescribing ? statement.guard.admit(statement) : null;
+    const refusal = this.#owner.authorizer.isDescribing ? statement.guard.admit(statement) : null;
     if (refusal === null) return prepared;
     statement.release();
     return failed(refusal);
@@ -196,7 +195,7 @@ export class ClientStatements {
   }
 
   #lookUp(sql: Uint8Array, from: number, tape: Tape): Prepared {
-    if (sql.length - from > cachedTextBytesMax || this.#isDescribing)
+    if (sql.length - from > cachedTextBytesMax || this.#owner.authorizer.isDescribing)
       return this.#compileGuarded(sql, from, "never", tape);
     const idle = this.#takeCached(sql, from);
     if (idle !== null) return done({ statement: idle, tail: from + idle.info.length });
@@ -283,7 +282,8 @@ export class ClientStatements {
     const compiled = compiler.compile(sql, from, reuse);
     const { source, facts } = compiled;
     const tail = from + compiled.length;
-    if (facts.writesTemporary) tape?.spoil();
+    // A replay would apply a setting to the writer, even if the PRAGMA was only described, or has a syntax error after its value.
+    if (facts.writesTemporary || facts.setsPragma) tape?.spoil();
     if (compiled.pointer === 0) return compiler.adopt(compiled);
     if (source.kind === "pragma" && facts.answer !== null) {
       compiler.discard(compiled);

@@ -3,8 +3,8 @@
  * caches.
  */
 export type PragmaRule =
-  /** Allowed outside of transactions: changes the connection until `resetState` restores `initial`. */
-  | { readonly kind: "setting"; readonly initial: string }
+  /** Allowed outside of transactions: changes the connection until `resetState` restores `initial`. `returnsValue` is as below. */
+  | { readonly kind: "setting"; readonly initial: string; readonly returnsValue: boolean }
   /**
    * Reading is allowed, and setting is a no-op, because the node decides the value but applications and dumps routinely
    * set it. `returnsValue` is true if SQLite responds to setting it with the value in effect.
@@ -17,7 +17,8 @@ export type PragmaRule =
   /** Fails in every form with the reason `why`. */
   | { readonly kind: "refused"; readonly why: string };
 
-const setting = (initial: string): PragmaRule => ({ kind: "setting", initial });
+const setting = (initial: string): PragmaRule => ({ kind: "setting", initial, returnsValue: false });
+const answeringSetting = (initial: string): PragmaRule => ({ kind: "setting", initial, returnsValue: true });
 const silent: PragmaRule = { kind: "fixed", returnsValue: false };
 const answering: PragmaRule = { kind: "fixed", returnsValue: true };
 
@@ -28,10 +29,10 @@ export const autoVacuumPragma = "auto_vacuum";
 
 /** Rules by lower-case name. All other PRAGMAs are allowed: they read, or change the database file within the transaction. */
 export const pragmaRules: Readonly<Record<string, PragmaRule>> = {
-  analysis_limit: setting("0"),
+  analysis_limit: answeringSetting("0"),
   auto_vacuum: setting("NONE"),
   automatic_index: setting("1"),
-  busy_timeout: setting("0"),
+  busy_timeout: answeringSetting("0"),
   cache_size: silent,
   cache_spill: silent,
   case_sensitive_like: setting("0"),
@@ -60,13 +61,13 @@ export const pragmaRules: Readonly<Record<string, PragmaRule>> = {
   recursive_triggers: setting("0"),
   reverse_unordered_selects: setting("0"),
   schema_version: silent,
-  secure_delete: setting("0"),
+  secure_delete: answeringSetting("0"),
   short_column_names: setting("1"),
   soft_heap_limit: answering,
   synchronous: silent,
   temp_store: silent,
   temp_store_directory: silent,
-  threads: setting("0"),
+  threads: answeringSetting("0"),
   trusted_schema: setting("1"),
   wal_autocheckpoint: answering,
   wal_checkpoint: { kind: "refused", why: "the Raft log is this database's journal" },

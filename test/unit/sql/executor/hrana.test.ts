@@ -384,8 +384,8 @@ test.each([
   },
 );
 
-test("describing a PRAGMA that is followed by a syntax error doesn't change the setting", () => {
-  const requests = [{ type: "describe", sql: "PRAGMA foreign_keys=OFF x" }, execute("PRAGMA foreign_keys")];
+test.each(["PRAGMA", "EXPLAIN PRAGMA"])("describing a malformed %s doesn't change the setting", (words) => {
+  const requests = [{ type: "describe", sql: `${words} foreign_keys=OFF x` }, execute("PRAGMA foreign_keys")];
   const [description, keys] = resultsOf(run(open(), { requests }));
   expect(description?.type).toBe("error");
   expect(keys?.response.result).toMatchObject(rows(1));
@@ -396,10 +396,30 @@ test.each([
   ["case_sensitive_like", "'1; DROP TABLE bar'"],
   ["case_sensitive_like", "'1''; DROP TABLE bar; --'"],
   ["auto_vacuum", "'0; DROP TABLE bar'"],
-])("the argument in PRAGMA %s=%s is not run as SQL when the setting is restored", (name, argument) => {
+])("the argument in PRAGMA %s=%s is not run as SQL when another PRAGMA is described", (name, argument) => {
   const description = { type: "describe", sql: "PRAGMA foreign_keys=1" };
   const requests = [execute(`PRAGMA ${name}=${argument}`), description, execute("SELECT count(*) FROM bar"), close];
   expect(resultsOf(run(open(), { requests })).map(({ type }) => type)).toEqual(["ok", "ok", "ok", "ok"]);
+});
+
+test.each(["PRAGMA defer_foreign_keys=1", "PRAGMA defer_foreign_keys=0", "PRAGMA defer_foreign_keys=1 x"])(
+  "a COMMIT still fails on a deferred foreign key after describing %s",
+  (sql) => {
+    const orphan = [execute("BEGIN"), execute("INSERT INTO bar VALUES(7)")];
+    const requests = [...orphan, { type: "describe", sql }, execute("COMMIT"), execute("ROLLBACK"), close];
+    expect(resultsOf(run(open(), { requests }))[3]?.error).toMatchObject({ code: "SQLITE_CONSTRAINT" });
+  },
+);
+
+test("the description of each setting's PRAGMA has the columns that running it returns", () => {
+  const database = open();
+  for (const [name, rule] of Object.entries(pragmaRules)) {
+    if (rule.kind !== "setting") continue;
+    const sql = `PRAGMA ${name}=0`;
+    const requests = [{ type: "describe", sql }, execute(sql), close];
+    const [described, ran] = JSON.parse(run(database, { requests })).results;
+    expect(described.response.result.cols, name).toEqual(ran.response.result.cols);
+  }
 });
 
 test("a Hrana cursor streams one line per row, and returns a baton for the next request", () => {
