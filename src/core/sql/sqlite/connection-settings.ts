@@ -1,6 +1,7 @@
 import { assert, databaseIdentity } from "../../base/mod.ts";
 import { pragmaRefusal } from "../access/mod.ts";
 import { DatabaseConfig, type Heap } from "../bindings/mod.ts";
+import { quotedText } from "../words/mod.ts";
 import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
 import { canRegisterLike, likePragma, markLikeDeterministic } from "./like-function.ts";
 import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
@@ -110,12 +111,13 @@ export class Settings implements ChangeableSettings {
     );
   }
 
-  /** `value` becomes a part of trusted SQL, so it must never be a client's unchecked argument. */
   #setPragma(pragma: string, value: string): void {
+    // The value may come from a client's baton, and an error in trusted SQL ends the thread.
+    const sql = `PRAGMA ${pragma}=${quotedText(value)}`;
     // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
     // It sets the connection while it is prepared. Running it would also write to the database, as the client's own has already done.
-    if (pragma === autoVacuumPragma) void this.#owner.read(`EXPLAIN PRAGMA ${pragma}=${value}`, () => undefined);
-    else this.#owner.mustRun(`PRAGMA ${pragma}=${value}`);
+    if (pragma === autoVacuumPragma) void this.#owner.read(`EXPLAIN ${sql}`, () => undefined);
+    else this.#owner.mustRun(sql);
     // Only the reset is sure to mean off: SQLite reads spellings such as 0x1 as on.
     if (pragma === likePragma && value === "0") markLikeDeterministic(this.#owner.heap, this.#owner.database);
   }

@@ -422,6 +422,16 @@ test("the description of each setting's PRAGMA has the columns that running it r
   }
 });
 
+test.each(["1x", "null", "-on", "1_0", "'", ""])("a baton with the value <%s> for any setting is harmless", (value) => {
+  const database = open();
+  for (const [name, rule] of Object.entries(pragmaRules)) {
+    if (rule.kind !== "setting") continue;
+    const baton = `0.0.0.0.${JSON.stringify([[name, value]])}`;
+    for (const sql of ["SELECT 1", "DELETE FROM foo"])
+      expect(resultsOf(run(database, { baton, requests: [execute(sql)] }))[0]?.type, name).toBe("ok");
+  }
+});
+
 test("a Hrana cursor streams one line per row, and returns a baton for the next request", () => {
   const database = open();
   const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) SELECT i FROM n";
