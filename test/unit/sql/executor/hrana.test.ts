@@ -63,6 +63,8 @@ const integer = (value: string): object => ({ type: "integer", value });
 const text = (value: string): object => ({ type: "text", value });
 const resultsOf = (body: string): readonly { type: string; response: { result: object }; error: object }[] =>
   JSON.parse(body).results;
+const rowsOfResults = (body: string): readonly unknown[] =>
+  JSON.parse(body).results.map(({ response }) => response.result.rows);
 const one = (database: TestDatabase, sql: string, args: readonly object[] = [], more: object = {}): object => {
   const [result] = resultsOf(run(database, { requests: [execute(sql, args, more), close] }));
   return result?.type === "ok" ? result.response.result : (result?.error ?? {});
@@ -431,6 +433,21 @@ test.each(["1x", "null", "-on", "1_0", "'", ""])("a baton with the value <%s> fo
       expect(resultsOf(run(database, { baton, requests: [execute(sql)] }))[0]?.type, name).toBe("ok");
   }
 });
+
+test.each(["ON", "off", "yes", "FALSE", "'true'", "0x1", "0x0", "-1", "+1", "2", "FULL"])(
+  "each setting's value %s has the same effect after a baton as before it",
+  (value) => {
+    const database = open();
+    for (const [name, rule] of Object.entries(pragmaRules)) {
+      if (rule.kind !== "setting") continue;
+      // `case_sensitive_like` can't be read, so only LIKE shows its value.
+      const reads = [execute(`PRAGMA ${name}`), execute("SELECT 'a' LIKE 'A'")];
+      const first = run(database, { requests: [execute(`PRAGMA ${name}=${value}`), ...reads] });
+      const second = run(database, { baton: JSON.parse(first).baton, requests: reads });
+      expect(rowsOfResults(second), name).toEqual(rowsOfResults(first).slice(1));
+    }
+  },
+);
 
 test("a Hrana cursor streams one line per row, and returns a baton for the next request", () => {
   const database = open();
