@@ -2,25 +2,16 @@
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
+import { allRows, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { freePort } from "../../support/free-port.ts";
+import { valueInFile } from "../../support/saved-file.ts";
 import { SlowLink } from "../../support/slow-link.ts";
 import { open } from "../../support/this-runtime.ts";
 import { firstInCi } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
-const all = "SELECT group_concat(x, ' ') AS xs FROM t";
-const rowsOf = async (db: Database): Promise<unknown> => (await db.query(all))[0]?.xs;
-const shows = (db: Database, rows: string) => expect.poll(() => rowsOf(db), { timeout: 30_000 }).toBe(rows);
-
-function rowsIn(path: string): unknown {
-  const file = new DatabaseSync(path);
-  const rows = file.prepare(all).get()?.xs;
-  file.close();
-  return rows;
-}
 
 async function insert(db: Database, rows: readonly string[]): Promise<void> {
   for (const row of rows) await db.execute("INSERT INTO t VALUES(?)", row);
@@ -61,7 +52,7 @@ async function afterLoss(restarts: number) {
   expect(existsSync(keptPath)).toBe(false);
   const expectKept = (): void => {
     expect(lines.filter((line) => line.includes(keptPath))).toHaveLength(1);
-    expect(rowsIn(keptPath)).toBe("old lost lost");
+    expect(valueInFile(keptPath, allRows)).toBe("old lost lost");
   };
   const restoreHub = () => hub.close().then(() => start("image", hubOptions));
   return { replica, link, root, startReplica, restoreHub, keptPath, expectKept };
@@ -69,7 +60,7 @@ async function afterLoss(restarts: number) {
 
 test("calls, live queries, change streams and the HTTP API outlive the replacement", async () => {
   const { replica, restoreHub, expectKept } = await afterLoss(0);
-  const live = replica.live(all)[Symbol.asyncIterator]();
+  const live = replica.live(allRows)[Symbol.asyncIterator]();
   const changes = replica.changes()[Symbol.asyncIterator]();
   await Promise.all([live.next(), changes.next()]);
   const restored = restoreHub();
@@ -121,5 +112,5 @@ test("only a backup keeps the lost writes if the hub's next write overwrites eve
   await shows(replica, "old AAAA BBBB");
   expect((await changes.next()).value).toMatchObject({ type: "commit" });
   expect(existsSync(keptPath)).toBe(false);
-  expect(rowsIn(backupPath)).toBe("old lost lost");
+  expect(valueInFile(backupPath, allRows)).toBe("old lost lost");
 });

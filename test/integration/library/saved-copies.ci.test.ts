@@ -1,6 +1,5 @@
 /** The copies that a node saves before it gives up its data, and what an erasure does to them. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { repairNode } from "../../../src/core/server/mod.ts";
@@ -8,6 +7,7 @@ import { ports } from "../../../src/runtime/node/ports.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { administer, allRows, EmbeddedFleet, freeAddress, shows } from "../../support/embedded-fleet.ts";
 import { isKnownPath } from "../../support/known-path.ts";
+import { valueInFile } from "../../support/saved-file.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -70,15 +70,7 @@ async function startSite() {
       return repairNode(ports, config, { log: () => undefined }, new AbortController().signal);
     },
     /** Opens a saved copy with plain SQLite, checks it, and returns the first value of a query. */
-    valueIn(name: string, sql: string): unknown {
-      const copy = new DatabaseSync(path(name), { readOnly: true });
-      try {
-        expect(copy.prepare("PRAGMA integrity_check").all()).toEqual([{ integrity_check: "ok" }]);
-        return Object.values(copy.prepare(sql).get() ?? {})[0];
-      } finally {
-        copy.close();
-      }
-    },
+    valueIn: (name: string, sql: string): unknown => valueInFile(path(name), sql),
     async savedCopies(): Promise<unknown> {
       return JSON.parse(await (await administer(replica, "/status")).text()).store.saved_copies;
     },
