@@ -69,7 +69,6 @@ async function startSite() {
       const config = configOf([...flags, "-cluster-key", member.clusterKey], dir);
       return repairNode(ports, config, { log: () => undefined }, new AbortController().signal);
     },
-    /** Opens a saved copy with plain SQLite, checks it, and returns the first value of a query. */
     valueIn: (name: string, sql: string): unknown => valueInFile(path(name), sql),
     async savedCopies(): Promise<unknown> {
       return JSON.parse(await (await administer(replica, "/status")).text()).store.saved_copies;
