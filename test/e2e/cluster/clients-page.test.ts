@@ -29,9 +29,19 @@ async function examplesIn(dir: string): Promise<readonly (readonly [command: str
   ] as const;
   // Compiling the drivers for Go and Rust takes minutes.
   if (!isFullTier) return examples;
-  writeFileSync(join(dir, "main.go"), programIn("go"));
-  await run(["sh", "-c", "go mod init pets && go mod tidy && go build ."], {}, dir);
-  return [...examples, ["./pets", /Tom has the ID \d+/], [await rustExample(), /Milo has the ID \d+/]];
+  return [...examples, [await goExample(), /Tom has the ID \d+/], [await rustExample(), /Milo has the ID \d+/]];
+}
+
+const buildTimeoutMs = 1_800_000;
+
+/** Builds the page's Go program, and returns its path. */
+async function goExample(): Promise<string> {
+  const program = programIn("go");
+  const dir = await cachedDir(`go-pets-${hash("sha1", program)}`, async (to) => {
+    writeFileSync(join(to, "main.go"), program);
+    await run(["sh", "-c", "go mod init pets && go mod tidy && go build ."], {}, to, buildTimeoutMs);
+  });
+  return join(dir, "pets");
 }
 
 /** Builds the page's Rust program with the page's commands, and returns its path. */
@@ -41,14 +51,14 @@ async function rustExample(): Promise<string> {
   const dir = await cachedDir(`rust-pets-${hash("sha1", setUp + program)}`, async (to) => {
     await run(["sh", "-ec", setUp], {}, to);
     writeFileSync(join(to, "pets/src/main.rs"), program);
-    await run(["cargo", "build"], {}, join(to, "pets"), 1_800_000);
+    await run(["cargo", "build"], {}, join(to, "pets"), buildTimeoutMs);
   });
   return join(dir, "pets/target/debug/pets");
 }
 
-// With an empty cache, this build alone can outlast a test's time limit.
+// With an empty cache, each of these builds can outlast a test's time limit.
 beforeAll(async () => {
-  if (isFullTier) await rustExample();
+  if (isFullTier) await Promise.all([goExample(), rustExample()]);
 }, 2_100_000);
 
 test("the README's program for the library runs", () => {
