@@ -61,10 +61,10 @@ const execute = (sql: string, args: readonly object[] = [], more: object = {}): 
 const close = { type: "close" };
 const integer = (value: string): object => ({ type: "integer", value });
 const text = (value: string): object => ({ type: "text", value });
-const resultsOf = (body: string): readonly { type: string; response: { result: object }; error: object }[] =>
-  JSON.parse(body).results;
-const rowsOfResults = (body: string): readonly unknown[] =>
-  JSON.parse(body).results.map(({ response }) => response.result.rows);
+const resultsOf = (
+  body: string,
+): readonly { type: string; response: { result: { rows?: unknown } }; error: object }[] => JSON.parse(body).results;
+const rowsOfResults = (body: string): readonly unknown[] => resultsOf(body).map(({ response }) => response.result.rows);
 const one = (database: TestDatabase, sql: string, args: readonly object[] = [], more: object = {}): object => {
   const [result] = resultsOf(run(database, { requests: [execute(sql, args, more), close] }));
   return result?.type === "ok" ? result.response.result : (result?.error ?? {});
