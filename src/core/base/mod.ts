@@ -54,7 +54,7 @@ export { IdMap } from "./id-map.ts";
 export { type LogFields, logFields, logLine, logPhrase, logQuoted, logWord, withoutSecrets } from "./log-text.ts";
 export { isLoopbackUrl } from "./loopback-url.ts";
 export { type MemoryPlan, type MemorySizes, memoryShare, memorySizes, planMemory } from "./memory-plan.ts";
-export { nearest } from "./nearest.ts";
+export { nearest, resembledKey } from "./nearest.ts";
 export { isOutboundAddress, outboundAddress } from "./outbound-address.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "./paths.ts";

@@ -14,6 +14,22 @@ export function nearest(word: string, candidates: readonly string[]): string | n
   return best;
 }
 
+/**
+ * Returns the candidate that an unknown key of a configuration was probably meant to be, or null. Case and separators don't count. It is
+ * stricter than `nearest`, because its callers refuse the key, and a note such as `title` must not pass for `table`.
+ */
+export function resembledKey(key: string, candidates: readonly string[]): string | null {
+  const plain = (text: string): string => text.toLowerCase().replace(/[\s_.-]/g, "");
+  const word = plain(key);
+  const spellings = candidates.map(plain);
+  const near = spellings.filter((known) => {
+    const editsMax = Math.min(2, Math.floor(Math.min(word.length, known.length) / 3));
+    return Math.abs(known.length - word.length) <= editsMax && editDistance(word, known) <= editsMax;
+  });
+  const best = nearest(word, near);
+  return best === null ? null : (candidates[spellings.indexOf(best)] ?? null);
+}
+
 /** Levenshtein distance: letters to add, remove or replace. */
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, at) => at);

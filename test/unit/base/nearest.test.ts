@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nearest } from "../../../src/core/base/mod.ts";
+import { nearest, resembledKey } from "../../../src/core/base/mod.ts";
 
 test.each([
   ["repari", "repair"],
@@ -13,4 +13,18 @@ test.each([
   ["", null],
 ])("the spelling suggestion for %j is %j", (word, found) => {
   expect(nearest(word, ["help", "repair", "q", "sql"])).toBe(found);
+});
+
+test.each([
+  ["tableFilter", "table_filter"],
+  ["Table-Filter", "table_filter"],
+  ["tabel_filter", "table_filter"],
+  ["tables", "table"],
+  ["DB", "db"],
+  ["dc", null],
+  ["title", null],
+  ["comment", null],
+  ["_", null],
+])("the key %j resembles %j", (key, found) => {
+  expect(resembledKey(key, ["db", "table", "table_filter"])).toBe(found);
 });
