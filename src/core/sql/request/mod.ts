@@ -39,6 +39,7 @@ export {
   pgnoBits,
 } from "./database-list.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
+export { nameHash, vacatedQuery } from "./drop-record.ts";
 export { parseHrana } from "./hrana-parser.ts";
 export {
   decodeBaton,

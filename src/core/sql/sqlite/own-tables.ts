@@ -7,6 +7,7 @@ export const namedDatabases = "the named databases";
 /** The tables that only quolite may write, and that clients don't find in the schema, with their contents. */
 export const ownTableContents: ReadonlyMap<string, string> = new Map([
   ["sqlite_databases", namedDatabases],
+  ["sqlite_drops", namedDatabases],
   ["sqlite_pages", namedDatabases],
   ["sqlite_sweeps", namedDatabases],
   ["sqlite_tokens", "the cluster's tokens"],
@@ -25,6 +26,9 @@ export const mayBeHidden = (heap: Heap, name: number): boolean =>
 
 /** The definitions of internal tables. They are part of the data format, and a loaded file must have exactly these. */
 export const ownTables = {
+  /** See `drop-record.ts`. `time` is in Unix ms. */
+  sqlite_drops: `CREATE TABLE sqlite_drops(name_hash INTEGER, identity INTEGER, time INTEGER,
+  PRIMARY KEY(name_hash, identity)) WITHOUT ROWID`,
   /** `time` is in Unix seconds. `answer` is NULL if it was too long, and an LZ4 block if it is shorter than `size`. */
   sqlite_requests: `CREATE TABLE sqlite_requests(key BLOB PRIMARY KEY, seq INTEGER, digest INTEGER, time INTEGER,
   failed INTEGER, size INTEGER, answer BLOB) WITHOUT ROWID`,

@@ -1,6 +1,12 @@
 import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import { type DatabaseLimits, pgnoBits } from "../../sql/request/mod.ts";
-import { type SnapshotStore, type SqlConnection, SqliteCrash, type SqlStatement } from "../../sql/sqlite/mod.ts";
+import {
+  ownTables,
+  type SnapshotStore,
+  type SqlConnection,
+  SqliteCrash,
+  type SqlStatement,
+} from "../../sql/sqlite/mod.ts";
 import { PagePacker, pageCountIn, pageSizeIn, unpackPage } from "./packed-page.ts";
 import { PageFinder } from "./page-finder.ts";
 
@@ -106,9 +112,14 @@ export class DatabaseRows {
   }
 
   /** Whether one of quolite's tables exists. Avoids `pragma_table_info`, which a client could hide with a table of that name. */
-  hasTable(name: "sqlite_pages" | "sqlite_tokens"): boolean {
+  hasTable(name: "sqlite_pages" | keyof typeof ownTables): boolean {
     const sql = `SELECT 1 FROM main.sqlite_schema WHERE lower(type) GLOB 'table' AND lower(name) GLOB '${name}'`;
     return this.number(sql) === 1;
+  }
+
+  ensureTable(name: keyof typeof ownTables): void {
+    const created = this.hasTable(name) ? null : this.connection.runOnSchema(ownTables[name]);
+    if (created?.ok === false) throw unusable(created.error.message);
   }
 
   /** Returns the root page of `sqlite_pages`, or 0 if there is none. */

@@ -7,7 +7,7 @@
 import { protocolTexts, unreachable } from "../../base/mod.ts";
 import { noSuchDatabase, type TokenCommand } from "../../sql/request/mod.ts";
 import { refusal, type TextReply } from "../../sql/results/mod.ts";
-import { ownTables, StorageClass } from "../../sql/sqlite/mod.ts";
+import { StorageClass } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";
 
 const insertSql = "INSERT INTO sqlite_tokens VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
@@ -15,18 +15,13 @@ const insertSql = "INSERT INTO sqlite_tokens VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)"
 const newEpochSql = "INSERT OR REPLACE INTO sqlite_tokens(name, seal) VALUES('', hex(randomblob(16)))";
 const decoder = new TextDecoder();
 
-function ensureTable(rows: DatabaseRows): void {
-  const created = rows.hasTable("sqlite_tokens") ? null : rows.connection.runOnSchema(ownTables.sqlite_tokens);
-  if (created?.ok === false) throw unusable(created.error.message);
-}
-
 /** Returns the error reply, or null on success. */
 export function changeTokens(rows: DatabaseRows, command: TokenCommand): TextReply | null {
   switch (command.type) {
     case "add-token": {
       const { name, hash, db, perms, expires, subject, seal } = command.token;
       if (db !== null && rows.find(db) === null) return noSuchDatabase(db);
-      ensureTable(rows);
+      rows.ensureTable("sqlite_tokens");
       const otherSql = "SELECT name FROM sqlite_tokens WHERE name = ?1 OR hash = ?2";
       const other = rows.first(otherSql, [name, hash], (row) => decoder.decode(row.columnBytes(0)));
       if (other !== null)
@@ -64,7 +59,7 @@ function revoke(rows: DatabaseRows, sql: string, ...values: readonly (string | n
 
 /** Replaces the tokens of `to` by those of `from`. Leaves out those whose database `to` lacks, even if another has its name. */
 export function copyTokens(from: DatabaseRows, to: DatabaseRows): void {
-  ensureTable(to);
+  to.ensureTable("sqlite_tokens");
   to.run("DELETE FROM sqlite_tokens");
   const read = from.connection.read("SELECT * FROM sqlite_tokens", (row) => {
     const values = Array.from({ length: row.columnCount() }, (_, at) =>
