@@ -12,7 +12,7 @@ import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { firstInCi, variant } from "../../support/variants.ts";
-import { lastVersion, releaseCommits } from "./releases.ts";
+import { lastCommit, releaseCommits } from "./releases.ts";
 import { savedDirs, unpack } from "./saved-directories.ts";
 
 const texts = z.record(z.string(), z.string());
@@ -39,6 +39,7 @@ const Content = z.object({
     .optional(),
   provisionalWrites: z.object({ loaded: z.unknown(), untouched: z.unknown() }).optional(),
   guests: z.object({ secret: z.string(), write: HeldWrite }).optional(),
+  shopToken: z.string().optional(),
   migrations: texts.optional(),
   hasPlaces: z.boolean().optional(),
   hasCommitMarks: z.boolean().optional(),
@@ -180,10 +181,11 @@ async function launchGuest(
   release: string,
   id: string,
   secret: string,
+  hubId = "hub",
 ): Promise<{ hub: MemberProcess; guest: MemberProcess }> {
   const tempDir = workspace();
-  for (const name of ["hub", id]) unpack(release, name, tempDir);
-  const hub = await member("hub", anyRuntime, tempDir, 19_411);
+  for (const name of [hubId, id]) unpack(release, name, tempDir);
+  const hub = await member(hubId, anyRuntime, tempDir, 19_411);
   const guest = await member(id, anyRuntime, tempDir);
   const tokenFile = join(tempDir, "till.token");
   writeFileSync(tokenFile, secret);
@@ -201,7 +203,7 @@ async function expectSales(guest: MemberProcess): Promise<void> {
 
 describe.each(readdirSync(savedDirs))("data directories written by release %s", (release) => {
   // CI opens a killed node of every release, which has both a checkpoint and a log.
-  const isLast = release === releaseCommits[lastVersion];
+  const isLast = release === lastCommit;
   const testOfLast = isLast ? test : variant;
   const singleNodes = isLast ? ["killed", "stopped"] : firstInCi(["killed", "stopped"]);
   test.each(singleNodes.flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
@@ -218,7 +220,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     },
   );
 
-  const { tokens, provisionalWrites, guests, hasCommitMarks, hasDevice } = contentOf(release);
+  const { tokens, provisionalWrites, guests, shopToken, hasCommitMarks, hasDevice } = contentOf(release);
   if (tokens !== undefined) {
     test("access tokens in a data directory from an earlier release keep their permissions", async () => {
       const tempDir = workspace();
@@ -301,6 +303,21 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
       await hub.start(clusterKeyFlags());
       await eventually(() => expectSales(guest));
       await eventually(() => expect(readdirSync(join(guest.dir, "raft"))).not.toContain("set-aside"));
+    });
+  }
+
+  if (shopToken !== undefined) {
+    test("a killed guest of one database from an earlier release keeps its copy, and delivers its outbox exactly once", async () => {
+      const { hub, guest } = await launchGuest(release, "shop-guest", shopToken, "shop-hub");
+      const sales = async () => (await query(guest, "SELECT item FROM sales", "?level=none")).text;
+      await eventually(async () => expect(await sales()).toContain(`[["tea"]]`));
+      expect(JSON.parse((await ask(guest, "/outbox")).text)).toMatchObject({ pending: 2, rejected_count: 1 });
+      await hub.start(clusterKeyFlags());
+      expect(JSON.parse((await ask(guest, "/outbox/flush", { method: "POST" })).text)).toMatchObject({
+        pending: 0,
+        rejected: [{ error: expect.stringContaining("NOT NULL") }],
+      });
+      await eventually(async () => expect(await sales()).toContain(`[["tea"],["milk"],["coffee"]]`));
     });
   }
 

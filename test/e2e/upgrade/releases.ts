@@ -1,4 +1,4 @@
-/** The commits of the numbered releases, oldest first. Each names a directory of `test/fixtures/corpus` and of `data-folders`. */
+/** The commits of the numbered releases, oldest first. Each names a directory of `test/fixtures/data-folders`. */
 export const releaseCommits = {
   "0.1.0": "4db68345",
   "0.2.0": "fa38d638",
@@ -7,8 +7,9 @@ export const releaseCommits = {
   "0.5.0": "9c5b919e",
   "0.6.0": "ddec83c4",
   "0.7.0": "31b5cff8",
+  "0.8.0": "371ca5bb7",
 } as const;
-export type Version = keyof typeof releaseCommits;
 
-export const versions = Object.keys(releaseCommits) as readonly Version[];
-export const lastVersion: Version = "0.7.0";
+/** The release that upgrades roll from, and whose responses `test/fixtures/corpus` has. */
+export const lastVersion = "0.8.0";
+export const lastCommit: string = releaseCommits[lastVersion];

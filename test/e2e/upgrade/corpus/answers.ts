@@ -1,8 +1,8 @@
 /** The answers of a program to the corpus: their form, their files, and the values in them that differ between runs. */
 import { hash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { releaseCommits, type Version } from "../releases.ts";
+import { lastCommit } from "../releases.ts";
 
 export const corpusDir: string = join(import.meta.dirname, "../../../fixtures/corpus");
 
@@ -33,6 +33,7 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/("(?:raft_index|index|oldest|sequence_number)": ?)\d+/g, "$1NUMBER"],
   [/("(?:tx|baton)": ?)"[^"]+"/g, "$1TOKEN"],
   [/"seq":\d{16},"ticket":"[\da-f]{23}"/g, '"seq":TIME,"ticket":TICKET'],
+  [/(?<="id":")\d+-[0-9a-f]+-[0-9a-f]{8}(?=")/g, "WRITE"],
   [/(id: |"id":")\d+(?:\.\d+)?-[0-9a-f]+/g, "$1POSITION"],
   [/(?<=quolite-login-)\d+/g, "PORT"],
   [/(?<=quolite-login-PORT=)[^;]+/g, "TOKEN"],
@@ -72,19 +73,18 @@ export function protobufLine(bytes: Buffer): string {
   return text.join("\\x0a");
 }
 
-const fileOf = (version: Version, part: string): string => join(corpusDir, releaseCommits[version], `${part}.txt`);
+const fileOf = (part: string): string => join(corpusDir, lastCommit, `${part}.txt`);
 
 /** Writes the file of a part of the corpus: a heading for each case, and below it the answer behind bars. */
-export function writeAnswers(version: Version, part: string, answers: readonly Answer[]): void {
+export function writeAnswers(part: string, answers: readonly Answer[]): void {
   const texts = answers.map(({ name, lines }) => [`# ${name}`, ...lines.map((line) => `|${line}`), ""].join("\n"));
-  mkdirSync(dirname(fileOf(version, part)), { recursive: true });
-  writeFileSync(fileOf(version, part), texts.join("\n"));
+  mkdirSync(dirname(fileOf(part)), { recursive: true });
+  writeFileSync(fileOf(part), texts.join("\n"));
 }
 
-/** Returns the lines of the recorded answers by the names of their cases. A release has none for a part that was added later. */
-export function readAnswers(version: Version, part: string): ReadonlyMap<string, readonly string[]> {
-  if (!existsSync(fileOf(version, part))) return new Map();
-  const texts = readFileSync(fileOf(version, part), "utf8").slice(0, -1).split("\n\n");
+/** Returns the lines of the recorded answers by the names of their cases. */
+export function readAnswers(part: string): ReadonlyMap<string, readonly string[]> {
+  const texts = readFileSync(fileOf(part), "utf8").slice(0, -1).split("\n\n");
   return new Map(
     texts.map((text) => {
       const [heading = "", ...lines] = text.split("\n");

@@ -58,3 +58,34 @@ export async function guestAnswers(stage: Stage): Promise<readonly Answer[]> {
   await hub.server.end("SIGKILL");
   return [...online, ...(await runHttpCases(guest.port, offlineCases))].map(answerOf);
 }
+
+const flush = post("/outbox/flush");
+
+const outboxCases: readonly HttpCase[] = [
+  post("/outbox", [["INSERT INTO sales VALUES(?)", "tea"]]),
+  post("/outbox", ["INSERT INTO sales VALUES(NULL)"], { keep: { WRITE: /"id":"(.+?)"/ } }),
+  post("/outbox", ["BEGIN"]),
+  flush,
+  sales("none"),
+  read("SELECT 1", "&db=shop"),
+  get("/outbox?limit=1"),
+  post("/outbox/rejected/{WRITE}"),
+  flush,
+  call("DELETE", "/outbox/held"),
+  call("DELETE", "/outbox/rejected/{WRITE}"),
+  call("DELETE", "/outbox/rejected"),
+  get("/outbox"),
+];
+
+/** Uses the outbox of a guest of one named database. */
+export async function outboxAnswers(stage: Stage): Promise<readonly Answer[]> {
+  const hub = await startHub(stage);
+  const setup = [
+    post("/databases/shop"),
+    post("/db/execute?db=shop", ["CREATE TABLE sales(item TEXT NOT NULL)"]),
+    post("/tokens/shop", { perms: ["replicate", "query", "execute"], db: "shop" }),
+  ];
+  const token = (await runHttpCases(hub.port, setup.map(asAdmin))).at(-1);
+  const guest = await stage.node("guest", ["-hub", hub.url, "-hub-token", stage.file("shop.token", token?.body ?? "")]);
+  return (await runHttpCases(guest.port, outboxCases)).map(answerOf);
+}

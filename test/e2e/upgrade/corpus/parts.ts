@@ -1,8 +1,8 @@
-/** The parts of the corpus. Each has nodes of its own, and a file of recorded answers for each release in `test/fixtures/corpus`. */
+/** The parts of the corpus. Each has nodes of its own, and a file of recorded answers of the last release in `test/fixtures/corpus`. */
 import { clusterKey } from "../../../support/cluster-key.ts";
 import { type Answer, finished, type Subject } from "./answers.ts";
 import { flagAnswers, shellAnswers } from "./command-cases.ts";
-import { guestAnswers } from "./guest-cases.ts";
+import { guestAnswers, outboxAnswers } from "./guest-cases.ts";
 import { apiCases, followerCases } from "./http-cases.ts";
 import { answerOf, type HttpCase, runHttpCases } from "./http-runner.ts";
 import { keyCases } from "./key-cases.ts";
@@ -44,6 +44,7 @@ const parts: Readonly<Record<string, (stage: Stage) => Promise<readonly Answer[]
     return answers;
   },
   guests: guestAnswers,
+  outbox: outboxAnswers,
   flags: flagAnswers,
   shell: shellAnswers,
   package: packageAnswers,
