@@ -102,6 +102,7 @@ export class Formation {
   readonly #joining: JoinClient;
   readonly #founders: Founders;
   #isBootstrapping = false;
+  #hasFounded = false;
   /** True once any existing cluster that knows this node has had time to reply or to dial it. */
   #mayFound = false;
   /** A node that belongs to an existing cluster. Never reset, because the cluster exists even while that node is unreachable. */
@@ -121,6 +122,11 @@ export class Formation {
   get hasCopy(): boolean {
     const { id, configuration: known } = this.#node.cluster;
     return this.#joining.member !== null && this.#node.commitIndex() > 0 && !isOnlyVoter(known, id);
+  }
+
+  /** Whether this run of the node has created its cluster. */
+  get hasFounded(): boolean {
+    return this.#hasFounded;
   }
 
   async run(): Promise<FormationOutcome> {
@@ -231,7 +237,9 @@ export class Formation {
     if (!members.ok) return { type: "declined", reason: members.error };
     const reason = memberListError(members.value);
     if (reason !== null) return { type: "declined", reason };
-    return this.#node.bootstrap(clusterId, members.value);
+    const end = await this.#node.bootstrap(clusterId, members.value);
+    this.#hasFounded ||= end.type === "completed";
+    return end;
   }
 
   // Joining
