@@ -1,13 +1,14 @@
 import { codeOf, isBytes, parentOf } from "../../base/mod.ts";
 import { type AsyncFile, AsyncFiles, FileError, unlessAborted } from "../../ports/mod.ts";
-import type {
-  ByteRange,
-  ObjectBody,
-  ObjectHead,
-  ObjectInfo,
-  ObjectStore,
-  PutOptions,
-  StorePorts,
+import {
+  type ByteRange,
+  incompleteUpload,
+  type ObjectBody,
+  type ObjectHead,
+  type ObjectInfo,
+  type ObjectStore,
+  type PutOptions,
+  type StorePorts,
 } from "./object-store.ts";
 import { isScratch, ScratchFiles } from "./scratch-files.ts";
 
@@ -41,8 +42,10 @@ export class FileStore implements ObjectStore {
     try {
       const file = await files.open(scratch, "create");
       try {
-        await writeBody(file, body, signal);
+        const sentBytes = await writeBody(file, body, signal);
         if (options.isDisposable !== true) await file.call("dataSync");
+        const storedBytes = await file.call("sizeBytes");
+        if (storedBytes !== sentBytes) throw incompleteUpload(path, sentBytes, storedBytes);
       } finally {
         await file.call("close");
       }
@@ -136,7 +139,8 @@ async function nameIfAbsent(files: AsyncFiles, scratch: string, path: string): P
   return true;
 }
 
-async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal): Promise<void> {
+/** Returns the number of bytes written. */
+async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal): Promise<number> {
   let position = 0;
   let unsyncedBytes = 0;
   const write = async (bytes: Uint8Array): Promise<void> => {
@@ -160,6 +164,7 @@ async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal)
         throw error;
       }
     }
+  return position;
 }
 
 /** Reads a part of a file, and closes it. Errors with the reason of `signal` once that is aborted. */

@@ -1,11 +1,23 @@
-import { joinBytes, messageOf, parseJson } from "../../base/mod.ts";
-import { LinkHistory } from "../../ports/mod.ts";
+import { isJsonObject, type JsonObject, joinBytes, messageOf, parseJson } from "../../base/mod.ts";
+import { LinkHistory, randomHex } from "../../ports/mod.ts";
 import { encodeText, queryOf } from "./aws-signature.ts";
+import { Crc32c } from "./crc32c.ts";
 import { download, type Opened } from "./download.ts";
-import { busyError, exchange, StoreRefusal, type StoreRequest, type StoreResponse, withRetries } from "./exchange.ts";
+import {
+  busyError,
+  exchange,
+  StoreRefusal,
+  type StoreRequest,
+  type StoreResponse,
+  TransientError,
+  withRetries,
+} from "./exchange.ts";
 import type { GoogleCredentials } from "./google-credentials.ts";
 import {
   type ByteRange,
+  Continuations,
+  foreignResponse,
+  incompleteUpload,
   metadataOf,
   type ObjectBody,
   type ObjectHead,
@@ -16,13 +28,15 @@ import {
   type StorePorts,
   timeOf,
 } from "./object-store.ts";
-import { PartReader } from "./part-reader.ts";
+import { type Part, PartReader } from "./part-reader.ts";
 
 interface GcsOptions {
   readonly bucket: string;
   /** URL without a trailing slash. */
   readonly endpoint: string;
   readonly credentials: Pick<GoogleCredentials, "current" | "forget">;
+  /** The Cloud KMS key that encrypts new objects. Empty or absent for the bucket's default. */
+  readonly kmsKeyName?: string;
 }
 
 type Query = Readonly<Record<string, string>>;
@@ -31,7 +45,21 @@ interface Call extends Omit<StoreRequest, "isMetadataService"> {
   readonly streams?: boolean;
 }
 
-const separator = "quolite-part-1f0c6e5d7b";
+interface Upload {
+  /** The object's name and metadata. */
+  readonly description: { readonly name: string; readonly metadata: Query };
+  readonly query: Query;
+}
+
+/** What has been sent of an object, and the store's last response. */
+interface Sent {
+  readonly response: StoreResponse;
+  readonly sizeBytes: number;
+  readonly crc32c: string;
+}
+
+/** The status with which the store asks for more of a resumable upload. */
+const resumeStatus = 308;
 const encoder = new TextEncoder();
 
 /** A bucket of Google Cloud Storage, over its JSON API. */
@@ -48,82 +76,108 @@ export class GcsStore implements ObjectStore {
   }
 
   async put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists"> {
-    const condition: Query = options.ifAbsent === true ? { ifGenerationMatch: "0" } : {};
-    const description = JSON.stringify({ name: key, metadata: metadataOf(options) });
+    const { kmsKeyName = "" } = this.#options;
+    const query = {
+      ...(options.ifAbsent === true && { ifGenerationMatch: "0" }),
+      ...(kmsKeyName !== "" && { kmsKeyName }),
+    };
+    const upload = { description: { name: key, metadata: metadataOf(options) }, query };
     const parts = new PartReader(body);
     try {
       const first = await parts.next();
-      if (!first.isLast) return await this.#putParts(description, condition, parts, first.bytes, signal);
-      const head = `--${separator}\r\nContent-Type: application/json\r\n\r\n${description}\r\n--${separator}\r\n\r\n`;
-      const { status } = await this.#send(
-        {
-          method: "POST",
-          url: this.#url("/upload", null, { uploadType: "multipart", ...condition }),
-          headers: { "content-type": `multipart/related; boundary=${separator}` },
-          body: joinBytes([encoder.encode(head), first.bytes, encoder.encode(`\r\n--${separator}--\r\n`)]),
-        },
-        signal,
-        [412],
-      );
-      return status === 412 ? "exists" : "stored";
-    } catch (error) {
+      const sent = await (first.isLast
+        ? this.#putWhole(upload, first.bytes, signal)
+        : this.#putParts(upload, first, parts, signal));
+      if (sent.response.status === 412) return "exists";
+      await this.#verify(key, sent, signal);
+      return "stored";
+    } finally {
       parts.cancel();
-      throw error;
     }
+  }
+
+  async #putWhole({ description, query }: Upload, bytes: Uint8Array, signal: AbortSignal): Promise<Sent> {
+    const crc32c = new Crc32c().add(bytes).text;
+    // The boundary must not occur in the content, which clients choose.
+    const boundary = randomHex(this.#ports.entropy, 24);
+    const json = JSON.stringify({ ...description, crc32c });
+    const head = `--${boundary}\r\nContent-Type: application/json\r\n\r\n${json}\r\n--${boundary}\r\n\r\n`;
+    const call = {
+      method: "POST",
+      url: this.#url("/upload", null, { uploadType: "multipart", ...query }),
+      headers: { "content-type": `multipart/related; boundary=${boundary}` },
+      body: joinBytes([encoder.encode(head), bytes, encoder.encode(`\r\n--${boundary}--\r\n`)]),
+    };
+    return { response: await this.#send(call, signal, [412]), sizeBytes: bytes.length, crc32c };
   }
 
   /** Sends a stream as a resumable upload. The store cleans up unfinished uploads itself. */
-  async #putParts(
-    description: string,
-    condition: Query,
-    parts: PartReader,
-    first: Uint8Array,
-    signal: AbortSignal,
-  ): Promise<"stored" | "exists"> {
-    const begun = await this.#send(
-      {
-        method: "POST",
-        url: this.#url("/upload", null, { uploadType: "resumable", ...condition }),
-        headers: { "content-type": "application/json" },
-        body: encoder.encode(description),
-      },
-      signal,
-      [412],
-    );
-    const url = begun.headers.get("location") ?? "";
-    let from = 0;
-    for (let part = { bytes: first, isLast: false }; begun.status !== 412; part = await parts.next()) {
-      const status = await this.#putPart(url, part.bytes, from, part.isLast, signal);
-      if (status === 412) break;
-      if (part.isLast) return "stored";
-      from += part.bytes.length;
+  async #putParts({ description, query }: Upload, first: Part, parts: PartReader, signal: AbortSignal): Promise<Sent> {
+    const call = {
+      method: "POST",
+      url: this.#url("/upload", null, { uploadType: "resumable", ...query }),
+      headers: { "content-type": "application/json" },
+      body: encoder.encode(JSON.stringify(description)),
+    };
+    const begun = await this.#send(call, signal, [412]);
+    const checksum = new Crc32c();
+    if (begun.status === 412) return { response: begun, sizeBytes: 0, crc32c: checksum.text };
+    const url = begun.headers.get("location");
+    if (url === undefined) throw foreignResponse(`the address for the upload of ${description.name}`);
+    let response: StoreResponse | null = null;
+    let sizeBytes = 0;
+    for (let part = first; ; part = await parts.next()) {
+      checksum.add(part.bytes);
+      // If the store has ended the upload too early, the rest is only measured, and `#verify` finds the difference.
+      response ??= await this.#putPart(url, part, sizeBytes, checksum.text, signal);
+      sizeBytes += part.bytes.length;
+      if (response !== null && (part.isLast || response.status === 412))
+        return { response, sizeBytes, crc32c: checksum.text };
     }
-    parts.cancel();
-    return "exists";
   }
 
-  /** Sends the part that starts at offset `from`, resuming until the store has all of it. Returns the last status. */
-  #putPart(url: string, part: Uint8Array, from: number, isLast: boolean, signal: AbortSignal): Promise<number> {
-    const end = from + part.length;
+  /** Sends the part that starts at offset `from`, resuming until the store has all of it. Returns null if the store awaits the next part. */
+  #putPart(
+    url: string,
+    { bytes, isLast }: Part,
+    from: number,
+    crc32c: string,
+    signal: AbortSignal,
+  ): Promise<StoreResponse | null> {
+    const end = from + bytes.length;
     const total = isLast ? String(end) : "*";
+    const hash: Query = isLast ? { "x-goog-hash": `crc32c=${crc32c}` } : {};
     let stored = from;
     let isKnown = true;
     return withRetries(this.#ports, signal, async () => {
       for (;;) {
+        const before = isKnown ? stored : -1;
         const isQuestion = !isKnown || stored === end;
         const range = isQuestion ? "*" : `${stored}-${end - 1}`;
-        const body = isQuestion ? new Uint8Array(0) : part.subarray(stored - from);
+        const body = isQuestion ? new Uint8Array(0) : bytes.subarray(stored - from);
         isKnown = false;
-        const headers = { "content-range": `bytes ${range}/${total}` };
+        const headers = { "content-range": `bytes ${range}/${total}`, ...hash };
         const response = await this.#sendOnce({ method: "PUT", url, headers, body }, signal);
-        if (response.status !== 308) return this.#checked("upload", response, [412]).status;
+        if (response.status !== resumeStatus) return this.#checked("upload", response, [412]);
         // Without this header the store has nothing yet.
         stored = Number(/-(\d+)$/.exec(response.headers.get("range") ?? "")?.[1] ?? -1) + 1;
         if (stored < from || stored > end) throw new Error(`the store has lost a part of the upload`);
-        if (stored === end && !isLast) return response.status;
+        if (stored === end && !isLast) return null;
+        if (stored <= before) throw new TransientError("the store accepts no more of the upload");
         isKnown = true;
       }
     });
+  }
+
+  /** Google refuses an object whose checksum is wrong, but a compatible store may not. A damaged object must not pass for a backup later. */
+  async #verify(key: string, { response, sizeBytes, crc32c }: Sent, signal: AbortSignal): Promise<void> {
+    const stored = membersOf(response.text);
+    const storedBytes = headOf(stored, key).sizeBytes;
+    if (storedBytes === sizeBytes && (stored.crc32c ?? crc32c) === crc32c) return;
+    const url = this.#url("", key, { ifGenerationMatch: String(stored.generation) });
+    await this.#send({ method: "DELETE", url, headers: {}, body: null }, signal).catch(() => undefined);
+    if (storedBytes !== sizeBytes) throw incompleteUpload(key, sizeBytes, storedBytes);
+    throw new Error(`the upload of ${key} was accepted, but its checksum in the store differs from the one sent`);
   }
 
   get(key: string, range: ByteRange | null, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null> {
@@ -140,28 +194,36 @@ export class GcsStore implements ObjectStore {
 
   async head(key: string, signal: AbortSignal): Promise<ObjectHead | null> {
     const { status, text } = await this.#get(this.#url("", key, {}), signal, [404]);
-    return status === 404 ? null : headOf(membersOf(text));
+    return status === 404 ? null : headOf(membersOf(text), key);
   }
 
   async *list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
-    const common: Query = { prefix, delimiter: "/", ...(after === null ? {} : { startOffset: after }) };
-    let place: Query = {};
-    for (;;) {
-      const page = membersOf((await this.#get(this.#url("", null, { ...common, ...place }), signal)).text);
-      const items: unknown = page.get("items");
-      for (const item of Array.isArray(items) ? items : []) {
-        const { metadata: _, ...info } = headOf(new Map(Object.entries(item)));
-        if (info.key !== after) yield info;
-      }
-      const token = page.get("nextPageToken");
-      if (typeof token !== "string" || token === "") return;
-      place = { pageToken: token };
-    }
+    const query: Query = { delimiter: "/", ...(after === null ? {} : { startOffset: after }) };
+    for await (const info of this.#objects(prefix, query, signal)) if (info.key !== after) yield info;
   }
 
   async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
-    const url = this.#url("", null, { prefix: `${dir}/`, maxResults: "1" });
-    return membersOf((await this.#get(url, signal)).text).has("items");
+    for await (const _ of this.#objects(`${dir}/`, { maxResults: "1" }, signal)) return true;
+    return false;
+  }
+
+  /** Reads the pages of a listing. Any of them may be empty. */
+  async *#objects(prefix: string, query: Query, signal: AbortSignal): AsyncIterable<ObjectInfo> {
+    const listed = `${this.#options.bucket}/${prefix}`;
+    const continuations = new Continuations(listed);
+    for (let place: Query = {}; ;) {
+      const { text } = await this.#get(this.#url("", null, { prefix, ...query, ...place }), signal);
+      const { kind, items, nextPageToken: token } = membersOf(text);
+      const objects = items ?? (kind === "storage#objects" ? [] : null);
+      if (!Array.isArray(objects)) throw foreignResponse(`a list of ${listed}`);
+      for (const object of objects) {
+        const { metadata: _, ...info } = headOf(isJsonObject(object) ? object : {}, `an object in ${listed}`);
+        yield info;
+      }
+      if (typeof token !== "string" || token === "") return;
+      continuations.follow(token);
+      place = { pageToken: token };
+    }
   }
 
   remove(keys: readonly string[], signal: AbortSignal): Promise<void> {
@@ -200,7 +262,7 @@ export class GcsStore implements ObjectStore {
   #checked(action: string, response: StoreResponse, expected: readonly number[]): StoreResponse {
     const { status, text } = response;
     if (status < 300 || expected.includes(status)) return response;
-    const error = membersOf(text).get("error");
+    const { error } = membersOf(text);
     const message = error instanceof Object && "message" in error ? String(error.message) : text.slice(0, 200).trim();
     const fault = `${action} ${this.#options.bucket}: ${message} (status ${status})`;
     throw busyError(response, fault) ?? new StoreRefusal(fault, status);
@@ -214,19 +276,15 @@ export class GcsStore implements ObjectStore {
   }
 }
 
-function headOf(members: ReadonlyMap<string, unknown>): ObjectHead {
-  const metadata = new Map(
-    Object.entries(members.get("metadata") ?? {}).map(([name, value]) => [name.toLowerCase(), String(value)]),
-  );
-  return {
-    key: String(members.get("name")),
-    sizeBytes: Number(members.get("size")),
-    modifiedMs: timeOf(metadata, Date.parse(String(members.get("updated"))) || 0),
-    metadata,
-  };
+/** Reads an object's description. `subject` names the object in the error for anything else. */
+function headOf({ name, size, updated, metadata: given }: JsonObject, subject: string): ObjectHead {
+  const sizeBytes = Number(size ?? 0);
+  if (typeof name !== "string" || !Number.isInteger(sizeBytes)) throw foreignResponse(`a description of ${subject}`);
+  const metadata = new Map(Object.entries(given ?? {}).map(([key, value]) => [key.toLowerCase(), String(value)]));
+  return { key: name, sizeBytes, modifiedMs: timeOf(metadata, Date.parse(String(updated)) || 0), metadata };
 }
 
-function membersOf(json: string): ReadonlyMap<string, unknown> {
+function membersOf(json: string): JsonObject {
   const parsed = parseJson(json);
-  return new Map(parsed.ok && parsed.value instanceof Object ? Object.entries(parsed.value) : []);
+  return parsed.ok && isJsonObject(parsed.value) ? parsed.value : {};
 }

@@ -6,5 +6,6 @@ export { GcsStore } from "./gcs-store.ts";
 export { type GoogleAddresses, GoogleCredentials, parseServiceAccount } from "./google-credentials.ts";
 export type { ObjectBody, ObjectInfo, ObjectStore, PutOptions, StorePorts } from "./object-store.ts";
 export { S3Store } from "./s3-store.ts";
+export { isScratch } from "./scratch-files.ts";
 export { type OpenedBucket, objectError, openGcs, openS3, type StoreSources } from "./store-sources.ts";
 export { openStoreUrl, type ReplicaPlace } from "./store-url.ts";

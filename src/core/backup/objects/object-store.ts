@@ -49,7 +49,9 @@ export interface ObjectStore {
   /** How far its clock was ahead of this machine's in its last response, or NaN if unknown. Absent for file servers. */
   readonly clockAheadMs?: number;
   /**
-   * Stores an object. "exists" means that the key is taken, possibly by this very call if the response to its first attempt was lost.
+   * Stores an object, and rejects unless the store has verified its checksum or has its whole size.
+   *
+   * "exists" means that the key is taken, possibly by this very call if the response to its first attempt was lost.
    * Compare the contents to find out.
    */
   put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists">;
@@ -84,6 +86,32 @@ export const metadataOf = ({ metadata = {}, timeMs }: PutOptions): Readonly<Reco
 /** Returns the object's own time, or else its upload time. */
 export const timeOf = (metadata: ReadonlyMap<string, string>, uploadedMs: number): number =>
   Date.parse(metadata.get(timeName) ?? "") || uploadedMs;
+
+/** Returns the error for an upload after which the store has `storedBytes`, or no object at all. */
+export const incompleteUpload = (key: string, sentBytes: number, storedBytes: number | null): Error =>
+  new Error(
+    `the upload of ${key} was accepted, but the store has ${storedBytes === null ? "no such object" : `${storedBytes} bytes`} instead of the ${sentBytes} bytes sent: check the store, and any proxy in front of it`,
+  );
+
+/** Returns the error for a successful response that doesn't come from the store, such as a gateway's login page. */
+export const foreignResponse = (expected: string): Error =>
+  new Error(`expected ${expected}, found other data: check the endpoint`);
+
+/** Follows the continuations of a listing, which would never end if the store repeated one. */
+export class Continuations {
+  readonly #place: string;
+  readonly #seen = new Set<string>();
+
+  constructor(place: string) {
+    this.#place = place;
+  }
+
+  follow(continuation: string): void {
+    if (this.#seen.has(continuation))
+      throw new Error(`the list of ${this.#place} is incomplete, because the store repeats a page`);
+    this.#seen.add(continuation);
+  }
+}
 
 /** Number of concurrent requests. */
 const parallel = 16;

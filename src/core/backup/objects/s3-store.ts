@@ -14,6 +14,8 @@ import {
 import {
   type ByteRange,
   type ConditionError,
+  Continuations,
+  foreignResponse,
   metadataOf,
   type ObjectBody,
   type ObjectHead,
@@ -25,7 +27,7 @@ import {
   timeOf,
 } from "./object-store.ts";
 import { PartReader } from "./part-reader.ts";
-import { type S3Call, S3Uploader } from "./s3-upload.ts";
+import { type S3Call, S3Uploader, s3PartBytes } from "./s3-upload.ts";
 import { readListing, xmlText } from "./xml-text.ts";
 
 interface S3Options {
@@ -44,6 +46,8 @@ interface S3Options {
     forget(): void;
   };
 }
+
+type Query = Readonly<Record<string, string>>;
 
 const metadataPrefix = "x-amz-meta-";
 /** Error codes that call for a retry even though their status doesn't. */
@@ -91,7 +95,7 @@ export class S3Store implements ObjectStore {
       Object.entries(metadataOf(options)).map(([name, value]) => [`${metadataPrefix}${name}`, value]),
     );
     const headers = { ...metadata, ...this.#options.objectHeaders };
-    const parts = new PartReader(body);
+    const parts = new PartReader(body, (count) => s3PartBytes(count, this.#options.endpoint));
     try {
       const { bytes: first, isLast } = await parts.next();
       const next = isLast ? null : () => parts.next();
@@ -160,7 +164,8 @@ export class S3Store implements ObjectStore {
     for (const spelling of new Set(this.#options.endpoint === null ? [prefix] : spellings)) {
       let isFound = false;
       try {
-        for await (const item of this.#list(spelling, after && spelling + after.slice(prefix.length), signal)) {
+        const start = after && spelling + after.slice(prefix.length);
+        for await (const item of this.#objects(spelling, start, { delimiter: "/" }, signal)) {
           const isIntact = item.key.startsWith(prefix) || prefix === squeezed(prefix);
           const key = isIntact ? item.key : prefix + squeezed(item.key).slice(squeezed(prefix).length);
           // On a store that keeps the slashes, another spelling has someone else's objects.
@@ -176,14 +181,16 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async *#list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
-    const common = { "list-type": "2", delimiter: "/", "encoding-type": "url", prefix };
-    let place: Readonly<Record<string, string>> = after === null ? {} : { "start-after": after };
+  /** Reads the pages of a listing. Any of them may be empty. */
+  async *#objects(prefix: string, after: string | null, query: Query, signal: AbortSignal): AsyncIterable<ObjectInfo> {
+    const listed = `${this.#options.bucket}/${prefix}`;
+    const continuations = new Continuations(listed);
+    const common = { "list-type": "2", "encoding-type": "url", prefix, ...query };
+    let place: Query = after === null ? {} : { "start-after": after };
     for (let lastKey = after ?? ""; ;) {
       const { text } = await this.#send({ method: "GET", key: "", query: { ...common, ...place } }, signal);
-      if (!/ListBucket|IsTruncated|<Contents/.test(text))
-        throw new Error(`expected a list of ${this.#options.bucket}/${prefix}, found other data: check the endpoint`);
-      const { texts, items } = readListing(text, `${this.#options.bucket}/${prefix}`);
+      if (!/<(?:\w+:)?ListBucket|<IsTruncated|<Contents/.test(text)) throw foreignResponse(`a list of ${listed}`);
+      const { texts, items } = readListing(text, listed);
       const isEncoded = texts.get("EncodingType") === "url";
       for (const item of items) {
         const key = item.get("Key") ?? "";
@@ -197,20 +204,14 @@ export class S3Store implements ObjectStore {
       const token = texts.get("NextContinuationToken") ?? "";
       const isTruncated = texts.get("IsTruncated") ?? String(token !== "");
       if (isTruncated.trim().toLowerCase() !== "true") return;
-      const next: Readonly<Record<string, string>> =
-        token === "" ? { "start-after": lastKey } : { "continuation-token": token };
-      if (queryOf(next) === queryOf(place))
-        throw new Error(
-          `the list of ${this.#options.bucket}/${prefix} is incomplete, because the store repeats a page`,
-        );
-      place = next;
+      place = token === "" ? { "start-after": lastKey } : { "continuation-token": token };
+      continuations.follow(queryOf(place));
     }
   }
 
   async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
-    const query = { "list-type": "2", "max-keys": "1", prefix: `${dir}/` };
-    const { text } = await this.#send({ method: "GET", key: "", query }, signal);
-    return readListing(text, `${this.#options.bucket}/${query.prefix}`).items.length > 0;
+    for await (const _ of this.#objects(`${dir}/`, null, { "max-keys": "1" }, signal)) return true;
+    return false;
   }
 
   remove(keys: readonly string[], signal: AbortSignal): Promise<void> {

@@ -1,8 +1,8 @@
 import { messageOf } from "../../base/mod.ts";
 import { type Timers, withTimeLimit } from "../../ports/mod.ts";
 import { StoreRefusal, type StoreResponse, TransientError } from "./exchange.ts";
-import type { ObjectHead } from "./object-store.ts";
-import type { Part } from "./part-reader.ts";
+import { incompleteUpload, type ObjectHead } from "./object-store.ts";
+import { type Part, partBytes } from "./part-reader.ts";
 import { xmlText } from "./xml-text.ts";
 
 type Headers = Readonly<Record<string, string>>;
@@ -42,10 +42,23 @@ type UploadOutcome = "stored" | "exists";
 
 /** Timeout for removing the parts of a failed upload. */
 const cleanupMs = 10_000;
+/** S3's limit for one object. */
+const partsMax = 10_000;
+const partsPerSize = 1_000;
+/** Cloudflare R2 requires that all parts but the last have one size. */
+const equalPartsHost = /\.r2\.cloudflarestorage\.com(?:[:/]|$)/i;
+
+/**
+ * Returns the size of an object's next part, after `count` parts. A stream's length is not known in advance, so the size doubles every
+ * 1,000 parts. Then 10,000 parts hold almost 8 TiB, and the part in memory is at most a 500th of what has been sent.
+ */
+export const s3PartBytes = (count: number, endpoint: string | null): number =>
+  equalPartsHost.test(endpoint ?? "") ? partBytes : partBytes * 2 ** Math.floor(count / partsPerSize);
 
 /**
  * Uploads objects, whole or in parts. Buckets with Object Lock require checksums, while some compatible stores reject them. Checksums are
- * therefore sent until a store rejects an upload with them and accepts it without, and vice versa.
+ * therefore sent until a store rejects an upload with them and accepts it without, and vice versa. An object that the store has
+ * not verified as a whole, because it came in parts or without a checksum, is verified by its size.
  */
 export class S3Uploader {
   /** True if the store ignores conditions on multipart uploads. The key is then checked just before completing the upload. */
@@ -83,7 +96,12 @@ export class S3Uploader {
     if (next === null) {
       const headers = { ...conditionOf(upload), ...upload.headers };
       const call = await withChecksum({ method: "PUT", key, headers }, first, sendsChecksums);
-      return (await this.#bucket.send(call, signal, [412])).status === 412 ? "exists" : "stored";
+      const response = await this.#bucket.send(call, signal, [412]);
+      if (response.status === 412) return "exists";
+      // Every store answers with an ETag, unlike a gateway that has swallowed the upload.
+      const tag = response.headers.get("etag") ?? null;
+      if (!sendsChecksums || tag === null) await this.#verifySize(key, first.length, tag, signal);
+      return "stored";
     }
     const headers = sendsChecksums ? { ...upload.headers, "x-amz-checksum-algorithm": "SHA256" } : upload.headers;
     const begun = await this.#bucket.send({ method: "POST", key, query: { uploads: "" }, headers }, signal);
@@ -94,6 +112,8 @@ export class S3Uploader {
       const list: string[] = [];
       let sizeBytes = 0;
       for (let part: Part | null = { bytes: first, isLast: false }; part !== null;) {
+        if (list.length === partsMax)
+          throw new Error(`${key} needs more than the ${partsMax} parts that the store allows: use another store`);
         list.push(await this.#putPart(key, uploadId, list.length + 1, part.bytes, sendsChecksums, signal));
         sizeBytes += part.bytes.length;
         part = part.isLast ? null : await next();
@@ -132,8 +152,11 @@ export class S3Uploader {
     if (ifAbsent && this.looksFirst && (await this.#bucket.head(key, signal)) !== null) return "exists";
     const body = new TextEncoder().encode(`<CompleteMultipartUpload>${list.join("")}</CompleteMultipartUpload>`);
     const completion = { method: "POST", key, query: { uploadId }, headers: conditionOf(upload), body };
-    const { status } = await this.#bucket.send(completion, signal, ifAbsent ? [404, 409, 412] : [404]);
-    if (status < 300) return "stored";
+    const { status, text } = await this.#bucket.send(completion, signal, ifAbsent ? [404, 409, 412] : [404]);
+    if (status < 300) {
+      await this.#verifySize(key, sizeBytes, xmlText(text, "ETag"), signal);
+      return "stored";
+    }
     if (status === 412) return "exists";
     // The upload no longer exists if an earlier attempt completed it and only the response was lost.
     const found = await this.#bucket.head(key, signal);
@@ -142,6 +165,19 @@ export class S3Uploader {
     // After a conflict the upload can't be completed, and the stream is consumed, so the caller has to start over.
     if (status === 409) throw new TransientError(`another upload of ${key} was in progress`);
     throw new Error(`the upload of ${key} was removed before its end`);
+  }
+
+  /**
+   * Rejects unless the object has this size. If it is the upload's own, as the ETag `tag` shows, it is then removed so that it can't pass
+   * for a backup. Credentials that allow only uploads leave the check to the SHA-256 in each request's signature.
+   */
+  async #verifySize(key: string, sizeBytes: number, tag: string | null, signal: AbortSignal): Promise<void> {
+    const { status, headers } = await this.#bucket.send({ method: "HEAD", key }, signal, [401, 403, 404]);
+    if (status === 401 || status === 403) return;
+    const storedBytes = status === 404 ? null : Number(headers.get("content-length") ?? 0);
+    if (storedBytes === sizeBytes) return;
+    if (headers.get("etag") === tag) await this.#bucket.send({ method: "DELETE", key }, signal).catch(() => undefined);
+    throw incompleteUpload(key, sizeBytes, storedBytes);
   }
 
   /** Removes the parts of an upload, because the store would keep charging for them. */

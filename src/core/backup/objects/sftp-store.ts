@@ -2,6 +2,7 @@ import { type SftpEntry, SftpError, type SftpFile, type SftpSession } from "../.
 import { download, type Opened } from "./download.ts";
 import {
   type ByteRange,
+  incompleteUpload,
   type ObjectBody,
   type ObjectHead,
   type ObjectInfo,
@@ -117,17 +118,21 @@ interface Upload {
  */
 async function putPart(session: SftpSession, part: Part, upload: Upload): Promise<"stored" | "exists" | null> {
   const { scratch, path, position, options } = upload;
+  const sentBytes = position + part.bytes.length;
   const file = await openScratch(session, scratch, position === 0);
   if (file === null) {
     // The previous attempt renamed the file, but its response was lost.
     const stored = await session.describe(path);
-    if (part.isLast && stored?.sizeBytes === position + part.bytes.length) return "stored";
+    if (part.isLast && stored?.sizeBytes === sentBytes) return "stored";
     throw new Error(`the upload of ${path} was removed before its end`);
   }
   try {
     await file.writeAt(part.bytes, position);
     if (part.isLast && options.timeMs !== undefined) await file.setModified(options.timeMs);
     await file.sync();
+    // Each part is checked, because the next one would fill what is missing with zeros.
+    const storedBytes = (await session.describe(scratch))?.sizeBytes ?? null;
+    if (storedBytes !== sentBytes) throw incompleteUpload(path, sentBytes, storedBytes);
     if (!part.isLast) return null;
     const result = await nameFile(session, scratch, path, options.ifAbsent === true);
     // Sync the file to persist its new name, because SFTP can't sync a directory.

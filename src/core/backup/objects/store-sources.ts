@@ -56,11 +56,13 @@ const anyServer: ClientTls = { cert: null, key: null, authorities: null, trustsA
 /** Returns the headers that request server-side encryption. */
 function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<string, string>>> {
   const header = "x-amz-server-side-encryption";
-  if (!["", "AES256", "aws:kms"].includes(sse)) return failed(`sse must be AES256 or aws:kms, not "${sse}"`);
+  if (!["", "AES256", "aws:kms", "aws:kms:dsse"].includes(sse))
+    return failed(`server-side encryption must be AES256, aws:kms or aws:kms:dsse, not "${sse}"`);
   if (kmsKeyId === "") return done(sse === "" ? {} : { [header]: sse });
-  if (sse === "AES256") return failed("a KMS key ID needs sse to be aws:kms, not AES256");
+  if (sse === "AES256")
+    return failed("a KMS key ID needs the server-side encryption aws:kms or aws:kms:dsse, not AES256");
   if (!/^[!-~]+$/.test(kmsKeyId)) return failed("the KMS key ID must be an ID, alias or ARN in ASCII, without spaces");
-  return done({ [header]: "aws:kms", [`${header}-aws-kms-key-id`]: kmsKeyId });
+  return done({ [header]: sse || "aws:kms", [`${header}-aws-kms-key-id`]: kmsKeyId });
 }
 
 /** Opens a bucket of Amazon S3 or of a compatible store, without sending any request. */
@@ -95,19 +97,25 @@ interface GcsSettings {
   readonly endpoint: string;
   /** Path of a service account's key file. */
   readonly keyFile: string;
+  /** The Cloud KMS key that encrypts new objects. Empty for the bucket's default. */
+  readonly kmsKeyName: string;
 }
+
+const kmsKeyForm = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/;
 
 /** Opens a bucket of Google Cloud Storage, without sending any request. */
 export function openGcs(settings: GcsSettings, { ports, files, google, env }: StoreSources): Outcome<OpenedBucket> {
-  const { bucket } = settings;
+  const { bucket, kmsKeyName } = settings;
   const endpoint = endpointOf(settings.endpoint) ?? "https://storage.googleapis.com";
   const fault = endpointError(endpoint) ?? objectError("bucket", bucket);
   if (fault !== null) return failed(fault);
+  if (kmsKeyName !== "" && !kmsKeyForm.test(kmsKeyName))
+    return failed(`the KMS key must be projects/P/locations/L/keyRings/R/cryptoKeys/K, not "${kmsKeyName}"`);
   const keyFile = settings.keyFile || env("GOOGLE_APPLICATION_CREDENTIALS") || "";
   const account = keyFile === "" ? done(null) : readAccount(files, keyFile);
   if (!account.ok) return account;
   const credentials = new GoogleCredentials(ports, account.value, google);
-  return done({ store: new GcsStore(ports, { bucket, endpoint, credentials }), name: `gs://${bucket}` });
+  return done({ store: new GcsStore(ports, { bucket, endpoint, credentials, kmsKeyName }), name: `gs://${bucket}` });
 }
 
 const url = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d+)?(?:\/(?:[\w.~/-]|%[\da-f]{2})*)?$/i;

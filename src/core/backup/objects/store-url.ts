@@ -163,9 +163,14 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
   const named = storeInHost(host, port);
   if (named?.bucket === "") return failed(`the URL needs a bucket: s3://BUCKET.${named.endpoint}/PREFIX`);
   const endpoint = query.get("endpoint") ?? named?.endpoint ?? "";
+  if (!query.has("endpoint") && endpoint.startsWith("http://") && !isLocal(endpoint) && !isInternal(endpoint))
+    return failed(
+      `${hostOf(endpoint)} may be a public host, so the URL must say whether to encrypt the connection: s3://BUCKET/PREFIX?endpoint=https://HOST:PORT, or the same with http://`,
+    );
+  const isPlain = !endpoint.includes("://") && isLocal(endpoint) && (query.has("endpoint") || port !== 443);
   const settings = {
     bucket: named?.bucket ?? host,
-    endpoint: isLocal.test(endpoint) && (query.has("endpoint") || port !== 443) ? `http://${endpoint}` : endpoint,
+    endpoint: isPlain ? `http://${endpoint}` : endpoint,
     region: query.get("region") ?? named?.region ?? "",
     forcePathStyle: style.value,
     keys: null,
@@ -182,7 +187,7 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
 }
 
 function openGcsReplica({ host: bucket, path, query }: Parts, sources: StoreSources): Outcome<ReplicaPlace> {
-  const settings = { bucket, endpoint: query.get("endpoint") ?? "", keyFile: "" };
+  const settings = { bucket, endpoint: query.get("endpoint") ?? "", keyFile: "", kmsKeyName: "" };
   return placeIn(openGcs(settings, sources), path, ltxDir);
 }
 
@@ -233,9 +238,18 @@ const layoutOf = (root: string, dirOf: (level: number) => string): ReplicaLayout
   ownKey: (name) => `${root}${name}`,
 });
 
-/** Endpoints for which Litestream assumes HTTP if they have no scheme. */
-const isLocal =
-  /^(?:localhost|127\.|10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|[\w.-]+\.(?:local|localhost)(?:[:/]|$))/i;
+/** Returns an endpoint's host in lower case, and an IPv4 address as four decimal numbers. The scheme is optional. */
+const hostOf = (endpoint: string): string =>
+  URL.parse(endpoint.includes("://") ? endpoint : `http://${endpoint}`)?.hostname ?? "";
+
+const privateAddress = /^(?:(?:10|127)\.\d+|192\.168|172\.(?:1[6-9]|2\d|3[01]))\.\d+\.\d+$/;
+const localName = /(?:^|\.)localhost$|\.local$/;
+
+/** Whether an endpoint without a scheme gets plain HTTP, as in Litestream. */
+const isLocal = (endpoint: string): boolean => [privateAddress, localName].some((form) => form.test(hostOf(endpoint)));
+
+/** Whether only a private network can resolve an endpoint's host, as with the services of Compose and Kubernetes. */
+const isInternal = (endpoint: string): boolean => /^[^.]+$|\.(?:svc|internal|lan|home\.arpa)$/.test(hostOf(endpoint));
 
 /** Parses a boolean query parameter. The value is null if the parameter is missing. */
 function flagOf(query: Parts["query"], name: string): Outcome<boolean | null> {

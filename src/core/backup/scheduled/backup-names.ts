@@ -1,13 +1,25 @@
+import { isScratch } from "../objects/mod.ts";
 import type { BackupPlace } from "./place.ts";
 
 export const timestampPrefix = /^\d{14}_/;
 /** Lists backups in the order of their uploads. It exists only once a wrong clock has put their names out of order. */
 const orderFile = "quolite-backup-order";
+/** Describes the newest backup in a directory. */
+export const idFile = "METADATA.json";
+/** Is written and removed to find out whether a directory is writable. */
+export const probeFile = ".touch";
 
 /** Splits a key after its last slash. */
 function split(key: string): readonly [dir: string, name: string] {
   const nameAt = key.lastIndexOf("/") + 1;
   return [key.slice(0, nameAt), key.slice(nameAt)];
+}
+
+/** Whether a backup would collide with a file that quolite or rqlite keeps beside it. Some file systems ignore case. */
+export function hasReservedName({ key, id }: BackupPlace): boolean {
+  const name = split(key)[1].toLowerCase();
+  const inDirectories = [idFile, `${idFile}.tmp`, probeFile].map((own) => own.toLowerCase());
+  return name === orderFile || (id.type === "file" && (inDirectories.includes(name) || isScratch(name)));
 }
 
 /** Prefixes the last segment of a key with a timestamp: `a/20260105103000_b`. Skips names that are `taken`. */

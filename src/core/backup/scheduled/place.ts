@@ -1,5 +1,5 @@
 import { done, failed, fileNameError, isAbsolute, isJsonObject, type Outcome, withSlashes } from "../../base/mod.ts";
-import { flag, mismatch, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
+import { anyValue, flag, mismatch, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import {
   FileStore,
@@ -10,6 +10,7 @@ import {
   openS3,
   type StoreSources,
 } from "../objects/mod.ts";
+import { checkKeys } from "./unknown-keys.ts";
 
 /** Where a backup's ID is stored. */
 type IdPlace =
@@ -36,20 +37,40 @@ const s3Fields = {
   endpoint: string,
   region: string,
   force_path_style: flag,
+  server_side_encryption: string,
+  /** The same setting, as URLs name it. */
   sse: string,
   sse_kms_key_id: string,
   /** `sseKmsKeyId`, as URLs spell it. Keys are compared in lower case. */
   ssekmskeyid: string,
 };
-const gcsFields = { name: string, bucket: string, endpoint: string, credentials_path: string };
+const gcsFields = {
+  name: string,
+  bucket: string,
+  endpoint: string,
+  credentials_path: string,
+  kms_key_name: string,
+  /** rqlite's files have it, but a bucket's name is unique without its project. */
+  project_id: anyValue,
+};
 const fileFields = { dir: string, name: string };
 
+interface OpenedPlace {
+  readonly place: BackupPlace;
+  /** Log lines about the keys that were ignored. */
+  readonly warnings: readonly string[];
+}
+
 /** Opens the store that the fields `type` and `sub` describe, without sending a request. */
-export function openPlace(type: unknown, sub: unknown, sources: StoreSources): Outcome<BackupPlace> {
-  function open<Fields extends Shape>(fields: Fields, opener: Opener<Fields>): Outcome<BackupPlace> {
+export function openPlace(type: unknown, sub: unknown, sources: StoreSources): Outcome<OpenedPlace> {
+  function open<Fields extends Shape>(fields: Fields, opener: Opener<Fields>): Outcome<OpenedPlace> {
     if (!isJsonObject(sub)) return failed(`"sub": ${mismatch("an object", sub)}`);
+    const warnings = checkKeys(sub, Object.keys(fields), 'in "sub"');
+    if (!warnings.ok) return warnings;
     const parsed = parseObject(fields, sub);
-    return parsed.ok ? opener(parsed.value, sources) : failed(`sub: ${parsed.error}`);
+    if (!parsed.ok) return failed(`sub: ${parsed.error}`);
+    const place = opener(parsed.value, sources);
+    return place.ok ? done({ place: place.value, warnings: warnings.value }) : place;
   }
   if (type === "s3") return open(s3Fields, openS3Object);
   if (type === "gcs") return open(gcsFields, openGcsObject);
@@ -62,14 +83,20 @@ function openS3Object(sub: Parsed<typeof s3Fields>, sources: StoreSources): Outc
   const { bucket, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = sub;
   const keys =
     accessKeyId === "" || secretAccessKey === "" ? null : { accessKeyId, secretAccessKey, sessionToken: null };
-  const { force_path_style: forcePathStyle, sse } = sub;
-  const kmsKeyId = sub.sse_kms_key_id || sub.ssekmskeyid;
+  const { force_path_style: forcePathStyle } = sub;
+  const sse = sub.sse || sub.server_side_encryption;
+  if (![sse, ""].includes(sub.server_side_encryption))
+    return failed('"server_side_encryption" and "sse" are one setting, but differ: remove one');
+  const kmsKeyId = sub.ssekmskeyid || sub.sse_kms_key_id;
+  if (![kmsKeyId, ""].includes(sub.sse_kms_key_id))
+    return failed('"sse_kms_key_id" and "sseKmsKeyId" are one setting, but differ: remove one');
   const opened = openS3({ bucket, endpoint, region, forcePathStyle, keys, sse, kmsKeyId }, sources);
   return placeIn(opened, "path", sub.path, "x-rqlite-auto-backup-id", sources);
 }
 
 function openGcsObject(sub: Parsed<typeof gcsFields>, sources: StoreSources): Outcome<BackupPlace> {
-  const opened = openGcs({ bucket: sub.bucket, endpoint: sub.endpoint, keyFile: sub.credentials_path }, sources);
+  const { bucket, endpoint, credentials_path: keyFile, kms_key_name: kmsKeyName } = sub;
+  const opened = openGcs({ bucket, endpoint, keyFile, kmsKeyName }, sources);
   return placeIn(opened, "name", sub.name, "rqlite-auto-backup-id", sources);
 }
 
@@ -91,7 +118,7 @@ function placeIn(
 function openDir(sub: Parsed<typeof fileFields>, { ports, os, dirs }: StoreSources): Outcome<BackupPlace> {
   const [dir, key] = [withSlashes(sub.dir, os), sub.name];
   if (!isAbsolute(dir, os)) return failed(`directory path must be absolute: ${dir}`);
-  if (key === "" || key.includes("..") || /[/\\]/.test(key))
+  if (key === "" || key === "." || key.includes("..") || /[/\\]/.test(key))
     return failed(`invalid file parameter: ${key} (must be a simple filename without path separators)`);
   const fault = fileNameError(`${dir}/${key}`, os);
   if (fault !== null) return failed(fault);

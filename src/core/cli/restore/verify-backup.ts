@@ -120,7 +120,9 @@ async function fetchScheduled(
   const { openBackup, parseRestorePlan, StoredBackups, unpacked } = await import("../../backup/scheduled/mod.ts");
   const plan = parseRestorePlan(text.value, sources);
   if (!plan.ok) return failed(`${path} is not a valid configuration file of -auto-backup: ${plan.error}`);
-  const { place, isTimestamped } = plan.value;
+  const { place, isTimestamped, warnings } = plan.value;
+  const { process: system } = ports;
+  for (const warning of warnings) system.writeError(`warning: ${path}: ${warning}\n`);
   const backup = await openBackup(place, isTimestamped, signal);
   const timeMs = backup === null ? null : await new StoredBackups(place, isTimestamped).dataTimeMs(backup.key, signal);
   if (backup === null || timeMs === null) return failed(`${place.name}: there is no such backup`);

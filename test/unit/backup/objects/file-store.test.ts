@@ -59,3 +59,15 @@ test.each(["open", "modifiedMs"])(
     if (name === "open") expect(await (await overtaken()).get("key", null, signal)).toBeNull();
   },
 );
+
+test("a file that a share has stored only in part doesn't replace the old one", async () => {
+  const disk = new FaultyFiles();
+  const blocking = blockingFiles(disk);
+  const { signal } = new AbortController();
+  await new FileStore(blocking, { clock, entropy }, "/backups").put("key", Uint8Array.of(1), {}, signal);
+  const lossy = new AsyncFiles((call) => (call.name === "writeAt" ? Promise.resolve(undefined) : blocking.run(call)));
+  const put = new FileStore(lossy, { clock, entropy }, "/backups").put("key", Uint8Array.of(2, 3), {}, signal);
+  await expect(put).rejects.toThrow("the store has 0 bytes instead of the 2 bytes sent");
+  expect(disk.list("/backups")).toEqual(["key"]);
+  expect(disk.bytes("/backups/key")).toEqual(Uint8Array.of(1));
+});

@@ -30,7 +30,7 @@ function bucketWith(keyOf: Spelling, prefixOf: Spelling) {
   };
   const request: HttpClient["request"] = async ({ method, url }) => {
     const [status, text = ""] = respond(method, url);
-    return { status, statusText: "", headers: new Map(), body: new Blob([text]).stream() };
+    return { status, statusText: "", headers: new Map([["etag", '"e"']]), body: new Blob([text]).stream() };
   };
   const current = async () => ({ accessKeyId: "AK", secretAccessKey: "SK", sessionToken: null });
   const store = new S3Store(

@@ -1,9 +1,11 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { type ObjectBody, S3Store } from "../../../../src/core/backup/objects/mod.ts";
+import { PartReader } from "../../../../src/core/backup/objects/part-reader.ts";
+import { s3PartBytes } from "../../../../src/core/backup/objects/s3-upload.ts";
 import { delay, type HttpClient, HttpClientError } from "../../../../src/core/ports/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
-import { type Answer, StoreHarness } from "./store-harness.ts";
+import { type Answer, StoreHarness, sized } from "./store-harness.ts";
 
 const never = new AbortController().signal;
 const text = (body: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(body);
@@ -122,6 +124,7 @@ describe("S3 error handling", () => {
 const begun = { body: "<UploadId>U</UploadId>" };
 const part = { headers: { etag: '"e"' } };
 const taken = { status: 412, body: error("PreconditionFailed") };
+const whole = sized(9_000_000);
 const compatible = { endpoint: "http://store" };
 
 describe("checksums, which buckets with Object Lock demand", () => {
@@ -136,29 +139,29 @@ describe("checksums, which buckets with Object Lock demand", () => {
   });
 
   test("a multipart S3 upload sends checksums with each part and in the completion request", async () => {
-    const { harness, put } = storeWith([begun, part, part, {}]);
+    const { harness, put } = storeWith([begun, part, part, {}, whole]);
     await put(big());
     const parts = [2 ** 23, 9_000_000 - 2 ** 23].map((length) => sumOf(new Uint8Array(length)));
     expect(harness.asked[0]?.headers["x-amz-checksum-algorithm"]).toBe("SHA256");
-    expect(sums(harness)).toEqual([undefined, ...parts, undefined]);
+    expect(sums(harness)).toEqual([undefined, ...parts, undefined, undefined]);
     expect(harness.asked[3]?.body.match(/(?<=<ChecksumSHA256>)[^<]+/g)).toEqual(parts);
   });
 
   test("the S3 store stops sending checksums once an S3-compatible server rejects them", async () => {
-    const { harness, put } = storeWith([unknown, {}, {}], compatible);
+    const { harness, put } = storeWith([unknown, {}, sized(1), {}, sized(1)], compatible);
     expect([await put(), await put()]).toEqual(["stored", "stored"]);
-    expect(sums(harness)).toEqual([sumOf(text("x")), undefined, undefined]);
+    expect(sums(harness)).toEqual([sumOf(text("x")), undefined, undefined, undefined, undefined]);
   });
 
   test("a multipart upload restarts without checksums if the server rejects them on the first part", async () => {
-    const { harness, put } = storeWith([begun, unknown, { status: 204 }, begun, part, part, {}], compatible);
+    const { harness, put } = storeWith([begun, unknown, { status: 204 }, begun, part, part, {}, whole], compatible);
     expect(await put(big())).toBe("stored");
     expect(JSON.stringify(harness.asked.slice(3))).not.toMatch(/checksum/i);
   });
 
   test("the next multipart upload omits checksums if the server rejects them on completion", async () => {
     const { harness, put } = storeWith(
-      [begun, part, part, unknown, { status: 204 }, begun, part, part, {}],
+      [begun, part, part, unknown, { status: 204 }, begun, part, part, {}, whole],
       compatible,
     );
     await expect(put(big())).rejects.toThrow("Unsupported header");
@@ -179,7 +182,7 @@ test.each<[string, readonly Answer[], string | null]>([
   ["accepts a store that honours them", [{}, begun, part, taken, { status: 204 }], null],
   [
     "detects a store that ignores them in multipart uploads, as Ceph 19 does",
-    [taken, begun, part, {}],
+    [taken, begun, part, {}, sized(1)],
     "ignored-for-parts",
   ],
   [
@@ -219,10 +222,10 @@ describe("a multipart upload", () => {
   );
 
   test("a multipart upload retries an interrupted part, and completes", async () => {
-    const { harness, put } = storeWith([begun, { fault: "reset" }, part, part, {}]);
+    const { harness, put } = storeWith([begun, { fault: "reset" }, part, part, {}, whole]);
     expect(await put(big(), true)).toBe("stored");
-    expect(harness.asked.at(-1)?.headers["if-none-match"]).toBe("*");
-    expect(harness.asked.at(-1)?.body).toContain('<PartNumber>2</PartNumber><ETag>"e"</ETag>');
+    expect(harness.asked.at(-2)?.headers["if-none-match"]).toBe("*");
+    expect(harness.asked.at(-2)?.body).toContain('<PartNumber>2</PartNumber><ETag>"e"</ETag>');
   });
 
   test("a multipart upload succeeds if the completion response was lost but the object exists", async () => {
@@ -232,7 +235,7 @@ describe("a multipart upload", () => {
   });
 
   test("a multipart upload retries a completion that returns an error with status 200", async () => {
-    const { harness, put } = storeWith([begun, part, part, { body: error("InternalError") }, {}]);
+    const { harness, put } = storeWith([begun, part, part, { body: error("InternalError") }, {}, whole]);
     expect(await put(big())).toBe("stored");
     expect(harness.isOver).toBe(true);
   });
@@ -241,6 +244,56 @@ describe("a multipart upload", () => {
     const { harness, put } = storeWith([begun, { status: 403, body: error("AccessDenied") }, { status: 204 }]);
     await expect(put(big())).rejects.toThrow("AccessDenied");
     expect(harness.asked.at(-1)?.line).toMatch(/^DELETE .*uploadId=U$/);
+  });
+});
+
+describe("an S3 upload that the store has not verified as a whole", () => {
+  const completed = {
+    body: "<CompleteMultipartUploadResult><ETag>&quot;e&quot;</ETag></CompleteMultipartUploadResult>",
+  };
+  const page = { headers: {}, body: "<html>Please sign in</html>" };
+  const noChecksums = { status: 400, body: error("InvalidArgument") };
+
+  test.each<[string, ObjectBody, readonly Answer[]]>([
+    ["came in parts", big(), [begun, part, part, completed, sized(0), { status: 204 }, { status: 404 }]],
+    ["had no checksum", text("x"), [noChecksums, {}, sized(0), { status: 204 }]],
+  ])("fails, and is removed, if it %s and the object is short", async (_, body, answers) => {
+    const { harness, put } = storeWith(answers, compatible);
+    await expect(put(body)).rejects.toThrow("the store has 0 bytes instead of the");
+    expect(harness.asked.map(({ line }) => line)).toContain("DELETE http://b.store/k");
+  });
+
+  test.each([
+    [{ status: 404 }, "the store has no such object"],
+    [sized(5), "the store has 5 bytes"],
+  ])("fails, and leaves an older object alone, if a gateway has answered it: %j", async (found, message) => {
+    const { harness, put } = storeWith([page, found], compatible);
+    await expect(put()).rejects.toThrow(message);
+    expect(harness.asked).toHaveLength(2);
+  });
+
+  test("succeeds with credentials that allow only uploads", async () => {
+    const denied = Array.from({ length: 4 }, () => ({ status: 403 }));
+    expect(await storeWith([begun, part, part, completed, ...denied]).put(big())).toBe("stored");
+  });
+});
+
+describe("the parts of a large S3 object", () => {
+  const sizes = (endpoint: string | null) => Array.from({ length: 10_000 }, (_, count) => s3PartBytes(count, endpoint));
+
+  test("hold more than 5 TiB, and stay within S3's bounds", () => {
+    expect(sizes(null).reduce((sum, size) => sum + size)).toBeGreaterThan(5 * 2 ** 40);
+    expect([Math.min(...sizes(null)), Math.max(...sizes(null))]).toEqual([8 * 2 ** 20, 4 * 2 ** 30]);
+  });
+
+  test("have one size on Cloudflare R2, which refuses others", () => {
+    expect(new Set(sizes("https://account.eu.r2.cloudflarestorage.com")).size).toBe(1);
+  });
+
+  test("lose no byte while they grow", async () => {
+    const parts = new PartReader(new Blob(["abcdefghij"]).stream(), (count) => 2 ** count);
+    const next = async (): Promise<string> => new TextDecoder().decode((await parts.next()).bytes);
+    expect([await next(), await next(), await next(), await next()]).toEqual(["a", "bc", "defg", "hij"]);
   });
 });
 
@@ -338,6 +391,23 @@ describe("an S3 listing", () => {
     expect(harness.asked[1]?.line).toContain("start-after=a");
   });
 
+  test("an empty page with a continuation ends neither a listing nor the search for a directory", async () => {
+    const empty = { body: "<IsTruncated>true</IsTruncated><NextContinuationToken>N</NextContinuationToken>" };
+    const none = { body: "<ListBucketResult></ListBucketResult>" };
+    const { store } = storeWith([empty, page("a", false, ""), empty, page("d/a", true, "M"), empty, none]);
+    expect(await keysIn(store)).toEqual(["a"]);
+    expect([await store.hasDir("d", never), await store.hasDir("d", never)]).toEqual([true, false]);
+  });
+
+  test.each(["", "<html>Please sign in</html>", "<html>You lack s3:ListBucket</html>"])(
+    "the response %j doesn't pass for an empty S3 listing",
+    async (body) => {
+      const { store } = storeWith([{ body }, { body }]);
+      await expect(keysIn(store)).rejects.toThrow("expected a list of b/, found other data");
+      await expect(store.hasDir("d", never)).rejects.toThrow("expected a list of b/d/, found other data");
+    },
+  );
+
   test.each(["", "N"])("an S3 listing fails if the server repeats a page (continuation token %j)", async (token) => {
     const { store } = storeWith([page("a", true, token), page("a", true, token)]);
     await expect(keysIn(store)).rejects.toThrow("the list of b/ is incomplete");
@@ -346,7 +416,7 @@ describe("an S3 listing", () => {
 
 test("a multipart upload checks with HEAD that the key is free if the server ignores conditional writes", async () => {
   const { harness, store, put } = storeWith(
-    [taken, begun, part, {}, begun, part, part, {}, { status: 204 }],
+    [taken, begun, part, {}, sized(1), begun, part, part, {}, { status: 204 }],
     compatible,
   );
   await store.conditionError("k", never);

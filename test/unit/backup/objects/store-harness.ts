@@ -19,6 +19,7 @@ export interface Asked {
 
 export interface Answer {
   readonly status?: number;
+  /** By default only an ETag, which a store sends with every object. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   /** The request fails. */
@@ -26,6 +27,9 @@ export interface Answer {
   /** The body fails with a connection reset after its content. */
   readonly isCut?: boolean;
 }
+
+/** The response to a HEAD request for an S3 object of this size. */
+export const sized = (sizeBytes: number): Answer => ({ headers: { "content-length": String(sizeBytes), etag: '"e"' } });
 
 /** Ports for stores, with an HTTP client that gives `answers` in order and records requests. */
 export class StoreHarness {
@@ -63,7 +67,7 @@ export class StoreHarness {
           return {
             status: answer.status ?? 200,
             statusText: "",
-            headers: new Map(Object.entries(answer.headers ?? {})),
+            headers: new Map(Object.entries(answer.headers ?? { etag: '"e"' })),
             body: bodyOf(answer),
           };
         },

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { openStoreUrl, type ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
-import { StoreHarness, sourcesOf } from "./store-harness.ts";
+import { StoreHarness, sized, sourcesOf } from "./store-harness.ts";
 
 const keys = { AWS_ACCESS_KEY_ID: "AK", AWS_SECRET_ACCESS_KEY: "SK" };
 const never = new AbortController().signal;
@@ -90,8 +90,15 @@ test.each([
     "s3://b/p?regoin=x",
     'unknown parameter "regoin" in the URL (known: endpoint, region, forcePathStyle, skipVerify, storageClass, sse, sseKmsKeyId)',
   ],
-  ["s3://b/p?sse=kms", 'sse must be AES256 or aws:kms, not "kms"'],
-  ["s3://b/p?sse=AES256&sseKmsKeyId=k", "a KMS key ID needs sse to be aws:kms, not AES256"],
+  [
+    "s3://b.storage.example.com:9000/p",
+    "storage.example.com may be a public host, so the URL must say whether to encrypt the connection: s3://BUCKET/PREFIX?endpoint=https://HOST:PORT, or the same with http://",
+  ],
+  ["s3://b/p?sse=kms", 'server-side encryption must be AES256, aws:kms or aws:kms:dsse, not "kms"'],
+  [
+    "s3://b/p?sse=AES256&sseKmsKeyId=k",
+    "a KMS key ID needs the server-side encryption aws:kms or aws:kms:dsse, not AES256",
+  ],
   ["s3://b/p?sseKmsKeyId=a%0Ab", "the KMS key ID must be an ID, alias or ARN in ASCII, without spaces"],
   ["s3://b/p?forcePathStyle=maybe", 'forcePathStyle must be true or false, not "maybe"'],
   [
@@ -143,12 +150,13 @@ test.each([
   ["sse=AES256", ["AES256"]],
   ["sse=aws:kms", ["aws:kms"]],
   ["sse=aws:kms&sseKmsKeyId=alias/k", ["aws:kms", "alias/k"]],
+  ["sse=aws:kms:dsse&sseKmsKeyId=k", ["aws:kms:dsse", "k"]],
   ["sse-kms-key-id=k", ["aws:kms", "k"]],
   ["storageClass=GLACIER_IR", ["GLACIER_IR"]],
   ["storage-class=STANDARD_IA&sse=AES256", ["AES256", "STANDARD_IA"]],
 ])("with ?%s in an S3 URL, only requests that create an object send the header values %j", async (query, values) => {
   const begun = { body: "<UploadId>u</UploadId>" };
-  const harness = new StoreHarness([{}, begun, {}, {}, {}, {}, begun, {}, { status: 412 }, {}, {}]);
+  const harness = new StoreHarness([{}, begun, {}, {}, {}, sized(9_000_000), {}, begun, {}, { status: 412 }, {}, {}]);
   const { store } = opened(`s3://b/p?${query}`, harness);
   await store.put("small", new Uint8Array(1), {}, never);
   await store.put("large", new Blob([new Uint8Array(9_000_000)]).stream(), {}, never);
@@ -159,4 +167,16 @@ test.each([
     const sent = Object.entries(headers).flatMap(([name, value]) => (/encryption|class/.test(name) ? [value] : []));
     expect(sent, line).toEqual(/^PUT [^?]*$|\?uploads/.test(line) ? values : []);
   }
+});
+
+test.each([
+  [
+    "http",
+    ["localhost", "LOCALHOST:9000", "s3.localhost", "127.0.0.1:9000", "10.1.2.3/s3", "172.31.0.1", "192.168.0.1"],
+  ],
+  ["https", ["10.storage.example", "localhost-s3.example", "localhost.example", "127.0.0.1.example", "192.168.1.1x"]],
+  ["https", ["172.16.example", "172.32.0.1", "010.0.0.1", "nas.local.example", "example/nas.local", "notlocalhost"]],
+])("an endpoint without a scheme gets %s if it is one of %j", (scheme, endpoints) => {
+  for (const endpoint of endpoints)
+    expect(opened(`s3://b/p?endpoint=${endpoint}`).name).toBe(`${scheme}://${endpoint}/b/p`);
 });
