@@ -6,6 +6,7 @@ export const answerTooLong = "this request was carried out, but its answer is lo
 export const noSuchDatabase = "no such database";
 export const noSuchLease = "no such lease";
 export const noSuchToken = "no such token";
+export const notDumped = "can't dump the table";
 export const tooManyLeases = "too many leases";
 export const upgradeFirst = "upgrade it first";
 export const wrongClock = "expected a sequence number close to ";
@@ -26,6 +27,14 @@ export const leftOpen =
 
 /** The response header with an error's code, for which rqlite's bodies have no place. */
 export const codeHeader = "X-Quolite-Error";
+
+/** Stands for the default database where a name is expected. No named database can have it. */
+export const defaultDatabase = "(default)";
+
+/** How a dump begins. */
+export const dumpStart = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n";
+/** How a dump of the default database begins if there are named ones. The node that answers the client refuses it by this comment. */
+export const partialDumpStart = `${dumpStart}-- This dump has only the default database, and none of the named ones.\n`;
 
 /** Name prefix of the staging tables that hold a large import until it commits. Change streams and the console omit these tables. */
 export const waitingPrefix = "_quolite_import_";
