@@ -1,7 +1,17 @@
 import * as z from "zod/mini";
-import { databaseNameError, done, failed, isJsonObject, type Outcome, parseJson } from "../base/mod.ts";
+import {
+  databaseNameError,
+  done,
+  failed,
+  isJsonObject,
+  type JsonObject,
+  type Outcome,
+  parseJson,
+  resembledKey,
+} from "../base/mod.ts";
 import { expected, mismatch, parseObject, string } from "../base/schema/mod.ts";
-import { isPermission, type Permissions, permissionsOf, tablesHint } from "./permission.ts";
+import { isPermission, type Permissions, permissionsOf } from "./permission.ts";
+import { type Restriction, restrictionIn } from "./restrictions.ts";
 
 /** One entry of the credentials file. */
 export interface User {
@@ -15,7 +25,9 @@ export interface User {
 /** The content of a credentials file. */
 export interface CredentialsFile {
   readonly users: readonly User[];
-  /** Unknown keys and permissions, which are probably typos. */
+  /** Why each of the other entries is not among `users`. */
+  readonly refusals: readonly string[];
+  /** Unknown keys and permissions that can't be restrictions. */
   readonly warnings: readonly string[];
 }
 
@@ -29,34 +41,68 @@ const userFields = {
 /** Each increment doubles the time of a check: about 0.1 s at cost 10, and several seconds at this limit. */
 const bcryptCostMax = 15;
 
-/** Parses an `-auth` file. If several users have the same name, the last one wins. Anything after the array is ignored. */
-export function parseCredentials(text: string): Outcome<CredentialsFile> {
-  const parsed = parseJson(firstValue(text));
+const cures: Readonly<Record<Restriction, string>> = {
+  tables: "only a token from POST /tokens can be limited to tables",
+  database: 'bind the user to one database with "db"',
+  permissions: 'list only what the user may do in "perms"',
+  lifetime: "remove the user, or use a token from POST /tokens, which can expire",
+};
+
+/**
+ * Parses an `-auth` file. A malformed file fails as a whole, whereas an entry that would grant more than its author intended is refused
+ * alone. With `takesWebTokens`, a user needs no password, because a JSON Web Token can name that user as its subject.
+ */
+export function parseCredentials(text: string, takesWebTokens = false): Outcome<CredentialsFile> {
+  const parsed = parseJson(text);
   if (!parsed.ok) return parsed;
   const { value } = parsed;
-  if (typeof value === "object" && value !== null && Object.keys(value).length === 0)
-    return done({ users: [], warnings: [] });
-  if (!Array.isArray(value)) return failed(mismatch("a JSON array of users", value));
+  const entries = isJsonObject(value) && Object.keys(value).length === 0 ? [] : value;
+  if (!Array.isArray(entries)) return failed(mismatch("a JSON array of users", value));
   const users = new Map<string, User>();
+  const names = new Set<string>();
+  const refusals: string[] = [];
   const warnings: string[] = [];
-  for (const [at, entry] of value.entries()) {
+  for (const [at, entry] of entries.entries()) {
     const user = parseUser(entry);
     if (!user.ok) return failed(`user ${at + 1}: ${user.error}`);
-    users.set(user.value.name, user.value);
-    warnings.push(...warningsOf(entry, user.value).map((warning) => `user ${at + 1}: ${warning}`));
+    const { name } = user.value;
+    const refusal =
+      name !== "" && names.has(name)
+        ? `the name ${JSON.stringify(name)} is listed twice: merge the entries, or rename one`
+        : (keyRefusal(entry) ?? (takesWebTokens ? null : passwordRefusal(user.value)));
+    names.add(name);
+    if (refusal === null) {
+      users.set(name, user.value);
+      warnings.push(...warningsOf(entry, user.value).map((warning) => `user ${at + 1}: ${warning}`));
+    } else {
+      users.delete(name);
+      refusals.push(`user ${at + 1}: ${refusal}`);
+    }
   }
-  return done({ users: [...users.values()], warnings });
+  return done({ users: [...users.values()], refusals, warnings });
 }
 
-/** Cuts off whatever follows the first JSON array or object. */
-function firstValue(text: string): string {
-  let depth = 0;
-  for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{}]/gs)) {
-    if (token === "[" || token === "{") depth++;
-    else if (token === "]" || token === "}") depth--;
-    if (depth <= 0) return text.slice(0, index + token.length);
+const unknownKeysOf = (entry: JsonObject): readonly string[] =>
+  Object.keys(entry).filter((key) => !Object.hasOwn(userFields, key.toLowerCase()));
+
+/** Returns why an entry's keys don't say what its author meant, or null. */
+function keyRefusal(entry: JsonObject): string | null {
+  if (Object.entries(entry).some(([key, value]) => key.toLowerCase() === "db" && value === null))
+    return '"db" is null: name a database, or leave "db" out for a user of all databases';
+  for (const key of unknownKeysOf(entry)) {
+    const meant = resembledKey(key, Object.keys(userFields));
+    if (meant !== null) return `unknown key ${JSON.stringify(key)}: did you mean "${meant}"?`;
+    const restriction = restrictionIn(key);
+    if (restriction !== null)
+      return `unknown key ${JSON.stringify(key)} looks like a restriction, which would not be enforced: ${cures[restriction]}. Put notes under "comment"`;
   }
-  return text;
+  return null;
+}
+
+/** `*` stands for everybody, and nobody can log in without a name. */
+function passwordRefusal({ name, secret }: User): string | null {
+  if (secret.text !== "" || name === "*" || name === "") return null;
+  return `${JSON.stringify(name)} has no password: set "password", or give the permissions to the user "*" if everybody may have them`;
 }
 
 function parseUser(entry: unknown): Outcome<User> {
@@ -73,18 +119,12 @@ function parseUser(entry: unknown): Outcome<User> {
 }
 
 /** Returns warnings about the parts of a user's entry that have no effect. */
-function warningsOf(entry: object, { permissions }: User): readonly string[] {
-  const unknownKeys = Object.keys(entry).filter((key) => !Object.hasOwn(userFields, key.toLowerCase()));
+function warningsOf(entry: JsonObject, { permissions }: User): readonly string[] {
   const unknown = [...permissions].filter((name) => !isPermission(name));
   return [
-    ...unknownKeys.map(unknownKeyWarning),
+    ...unknownKeysOf(entry).map((key) => `unknown key ${JSON.stringify(key)} has no effect`),
     ...unknown.map((name) => `unknown permission ${JSON.stringify(name)} has no effect`),
   ];
-}
-
-function unknownKeyWarning(key: string): string {
-  const warning = `unknown key ${JSON.stringify(key)} has no effect`;
-  return key.toLowerCase() === "tables" ? `${warning}, so this user reaches all tables: ${tablesHint}` : warning;
 }
 
 function parseSecret(text: string): Outcome<User["secret"]> {

@@ -75,6 +75,8 @@ export class Credentials {
 
   /** Checks credentials. `from` is the client's IP address. */
   recognize(given: BasicCredentials, from: string): Recognition | Promise<Recognition> {
+    // A user without a password is only for tokens, and a hash of nothing comes from an unset variable.
+    if (given.password === "") return "nobody";
     const digest = this.#digest(given);
     const known = this.#byDigest.get(digest);
     if (known !== undefined) return known;

@@ -2,7 +2,6 @@ import { done, failed, type Outcome, type Unchecked } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Clock, Logger } from "../ports/mod.ts";
 import { type IssuerKey, IssuerKeys, type IssuerPorts, isAlgorithm } from "./issuer-keys.ts";
-import { type ClaimsObserver, warnOfTablesClaim } from "./token-claims.ts";
 import { headerOf, isSignedBy, payloadOf, remember, skewSeconds, type TokenRejection } from "./web-tokens.ts";
 
 export type ForeignConfig = Pick<Config, "authJwks" | "authIssuer" | "authAudience">;
@@ -35,7 +34,7 @@ export function openForeignTokens(
   const keys = new IssuerKeys(ports, authJwks, log);
   const error = keys.start();
   if (error !== null) return failed(`-auth-jwks: ${error}`);
-  return done(new ForeignTokens(keys, authIssuer, authAudience, ports.clock, warnOfTablesClaim(log)));
+  return done(new ForeignTokens(keys, authIssuer, authAudience, ports.clock));
 }
 
 /** Checks the JSON Web Tokens of an identity provider. They prove a subject, and none of their claims grants a right. */
@@ -44,17 +43,15 @@ export class ForeignTokens {
   readonly #issuer: string;
   readonly #audience: string;
   readonly #clock: Clock;
-  readonly #observe: ClaimsObserver;
   readonly #verified = new Map<string, Verified>();
   /** Tokens whose key the issuer doesn't publish, each with the monotonic time until which it causes no further fetch. */
   readonly #strays = new Map<string, number>();
 
-  constructor(keys: IssuerKeys, issuer: string, audience: string, clock: Clock, observe: ClaimsObserver) {
+  constructor(keys: IssuerKeys, issuer: string, audience: string, clock: Clock) {
     this.#keys = keys;
     this.#issuer = issuer;
     this.#audience = audience;
     this.#clock = clock;
-    this.#observe = observe;
   }
 
   /** Returns whether a token, valid or not, claims to come from this issuer. */
@@ -70,8 +67,7 @@ export class ForeignTokens {
   /** Checks everything else before the key, so that a token which no key could save causes no fetch. */
   async #verify(token: string): Promise<Checked> {
     const { alg, kid, crit, typ = "JWT" } = headerOf(token) ?? {};
-    const payload = payloadOf(token) ?? {};
-    const { iss, aud, cnf, sub: subject, exp: until, nbf: from = 0 } = payload;
+    const { iss, aud, cnf, sub: subject, exp: until, nbf: from = 0 } = payloadOf(token) ?? {};
     if (iss !== this.#issuer) return "issuer";
     if (!isAlgorithm(alg)) return "algorithm";
     if (typeof typ !== "string" || !acceptedTypes.test(typ)) return "type";
@@ -84,7 +80,6 @@ export class ForeignTokens {
     if (typeof untimely === "string") return untimely;
     const keys = await this.#keysThatVerify(token, kid);
     if (typeof keys === "string") return keys;
-    this.#observe(payload);
     return this.#atThisTime(remember(this.#verified, token, { subject, from, until, keys }));
   }
 

@@ -25,9 +25,6 @@ export const dataPermissions: readonly Permission[] = ["execute", "query", "back
 /** Returns whether a permission is about the content of a database. */
 export const isAboutData = (permission: Permission): boolean => dataPermissions.includes(permission);
 
-/** Ends a warning about `tables` in credentials that can't have rules. They stay valid, because earlier releases accepted them. */
-export const tablesHint = "only a token from POST /tokens can be limited to tables";
-
 /** An alias for `join-read-only`. */
 const replicaName = "join-read-replica";
 

@@ -1,6 +1,5 @@
 import { databaseNameError, isJsonObject, type JsonObject } from "../base/mod.ts";
-import type { Logger } from "../ports/mod.ts";
-import { tablesHint } from "./permission.ts";
+import { type Restriction, restrictionIn } from "./restrictions.ts";
 
 export type Access = "ro" | "rw";
 
@@ -18,8 +17,9 @@ export interface Claims {
   readonly until: number;
 }
 
-/** Turso's restrictions to tables and to groups of databases. Ignoring them would grant more than the issuer intended. */
-const unsupportedClaims = ["perm", "gid"];
+/** Restrictions to tables, and Turso's to groups of databases. Ignoring them would grant more than the issuer intended. */
+const unsupportedClaims = ["tables", "perm", "gid"];
+const knownClaims = ["sub", "aud", "exp", "nbf", "db", "a", "id", "p"];
 
 /** The scopes in libSQL's claim `p`. Those that allow writing come last, so that they win. */
 const scopes = { ro: "ro", roa: "ro", rw: "rw", rwa: "rw", ddl: "rw" } as const;
@@ -27,19 +27,6 @@ const scopes = { ro: "ro", roa: "ro", rw: "rw", rwa: "rw", ddl: "rw" } as const;
 /** Returns whether the claims, valid or not, restrict the token to certain databases. */
 export const restrictsDatabases = (claims: JsonObject): boolean =>
   claims.db !== undefined || ["id", "p", ...unsupportedClaims].some((name) => (claims[name] ?? null) !== null);
-
-/** Receives the payload of each token whose signature has been verified. */
-export type ClaimsObserver = (payload: JsonObject) => void;
-
-/** Warns of the first token with the claim `tables`, whose issuer may believe that it is a restriction. */
-export function warnOfTablesClaim(log: Logger): ClaimsObserver {
-  let hasWarned = false;
-  return ({ tables = null }) => {
-    if (hasWarned || tables === null) return;
-    hasWarned = true;
-    log.log("auth", `the claim "tables" of a JSON Web Token has no effect: ${tablesHint}`);
-  };
-}
 
 /** Interprets the payload of a token. With an `audience`, the claim `aud` must name it. */
 export function readClaims(
@@ -55,9 +42,22 @@ export function readClaims(
     return "invalid";
   const rights = libsqlRights(claims);
   if (typeof until !== "number" || typeof from !== "number" || rights === null) return "invalid";
-  if (unsupportedClaims.some((name) => (claims[name] ?? null) !== null)) return "unsupported";
+  const enforced = {
+    database: database !== undefined || rights.namespaces !== undefined,
+    lifetime: Number.isFinite(until),
+  };
+  if (hasUnsupportedClaim(claims, enforced)) return "unsupported";
   if (audience !== null && ![claims.aud].flat().includes(audience)) return "audience";
   return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }) };
+}
+
+/** A claim such as `tenant` or `expires_in` is only a remark if the token has that kind of restriction in a form that is `enforced`. */
+function hasUnsupportedClaim(claims: JsonObject, enforced: Partial<Record<Restriction, boolean>>): boolean {
+  return Object.entries(claims).some(([name, value]) => {
+    if (value === null || knownClaims.includes(name)) return false;
+    const restriction = restrictionIn(name);
+    return unsupportedClaims.includes(name) || (restriction !== null && enforced[restriction] !== true);
+  });
 }
 
 /**

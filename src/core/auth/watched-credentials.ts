@@ -10,7 +10,6 @@ import { type ForeignConfig, openForeignTokens } from "./foreign-tokens.ts";
 import { IssuedCredentials, type RefusalListener, type TokenFinder } from "./issued-credentials.ts";
 import type { IssuerPorts } from "./issuer-keys.ts";
 import { PasswordChecks } from "./password-checks.ts";
-import { warnOfTablesClaim } from "./token-claims.ts";
 import { readTokenKeys, WebTokens } from "./web-tokens.ts";
 
 /** Permissions of clients, and this node's own credentials. */
@@ -49,6 +48,7 @@ export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "j
 interface Sources {
   readonly users: readonly User[];
   readonly tokens: WebTokens | null;
+  readonly refusals: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -68,11 +68,14 @@ export function watchCredentials(
     [authFile, authTokenKeyFile].filter((path) => path !== null),
     timers,
   );
-  const warn = ({ warnings }: Sources): void => {
+  const warn = ({ refusals, warnings }: Sources): void => {
+    for (const refusal of refusals) log.log("auth", `a user is locked out until this is corrected: ${refusal}`);
     for (const warning of warnings) log.log("auth", warning);
   };
-  const first = readSources(ports, config, log);
+  const first = readSources(ports, config);
   if (!first.ok) return failed(`failed to get credential store: ${first.error}`);
+  if (first.value.refusals.length > 0)
+    return failed(`failed to get credential store: ${first.value.refusals.join("; ")}`);
   warn(first.value);
   const { users, tokens } = first.value;
   const checks = new PasswordChecks(workers, timers, log);
@@ -84,7 +87,8 @@ export function watchCredentials(
     return failed(`-join-as needs the password of ${joinAs} itself, and ${authFile} has only a hash of it`);
   const listeners: (() => void)[] = [];
   watched.watch(() => {
-    const renewed = readSources(ports, config, log);
+    // Keeping the previous file because of a refused user would leave that user the rights that the change takes away.
+    const renewed = readSources(ports, config);
     if (renewed.ok) store.replace(renewed.value.users, renewed.value.tokens);
     for (const changed of listeners) changed();
     const end = renewed.ok
@@ -116,22 +120,22 @@ const withoutFile = '[{"username": "*", "perms": ["ready"]}]';
 
 function readSources(
   { files, clock }: CredentialPorts,
-  { authFile, authTokenKeyFile, authAudience }: CredentialConfig,
-  log: Logger,
+  { authFile, authTokenKeyFile, authAudience, authJwks }: CredentialConfig,
 ): Outcome<Sources> {
   const text = authFile === null ? done(withoutFile) : readNamedFile(files, authFile);
   if (!text.ok) return text;
-  const file = parseCredentials(text.value);
+  const file = parseCredentials(text.value, (authTokenKeyFile ?? authJwks) !== null);
   if (!file.ok) return failed(`${authFile}: ${file.error}`);
   const { users } = file.value;
+  const refusals = file.value.refusals.map((refusal) => `${authFile}: ${refusal}`);
   const warnings = file.value.warnings.map((warning) => `${authFile}: ${warning}`);
   if (text.value.includes("\ufffd"))
     warnings.push(
       `${authFile}: some characters are not valid UTF-8, so logins with them may fail: save the file as UTF-8`,
     );
-  if (authTokenKeyFile === null) return done({ users, tokens: null, warnings });
+  if (authTokenKeyFile === null) return done({ users, tokens: null, refusals, warnings });
   const read = readTokenKeys(files, authTokenKeyFile);
   if (!read.ok) return read;
-  const tokens = new WebTokens(read.value.keys, authAudience, clock, warnOfTablesClaim(log));
-  return done({ users, tokens, warnings: [...warnings, ...read.value.warnings] });
+  const tokens = new WebTokens(read.value.keys, authAudience, clock);
+  return done({ users, tokens, refusals, warnings: [...warnings, ...read.value.warnings] });
 }

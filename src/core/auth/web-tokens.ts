@@ -3,7 +3,7 @@ import { done, failed, isJsonObject, type JsonObject, type Outcome, parseJson } 
 import { type ReadFiles, readNamedFile } from "../config/mod.ts";
 import type { Clock } from "../ports/mod.ts";
 import { byteText, textOfBytes } from "./basic-header.ts";
-import { type Claims, type ClaimsObserver, readClaims, restrictsDatabases } from "./token-claims.ts";
+import { type Claims, readClaims, restrictsDatabases } from "./token-claims.ts";
 
 /** Why a token is refused. `tokenErrors` explains each cause. */
 export type TokenRejection =
@@ -60,14 +60,12 @@ export class WebTokens {
   readonly #keys: TokenKeys["keys"];
   readonly #audience: string | null;
   readonly #clock: Clock;
-  readonly #observe: ClaimsObserver;
   readonly #valid = new Map<string, Claims>();
 
-  constructor(keys: TokenKeys["keys"], audience: string | null, clock: Clock, observe: ClaimsObserver) {
+  constructor(keys: TokenKeys["keys"], audience: string | null, clock: Clock) {
     this.#keys = keys;
     this.#audience = audience;
     this.#clock = clock;
-    this.#observe = observe;
   }
 
   /** Returns the token's claims, or the reason why it is rejected. */
@@ -86,7 +84,6 @@ export class WebTokens {
     if (!(await isSignedBy(token, this.#keys))) return "signature";
     const claims = readClaims(payload, this.#audience);
     if (typeof claims === "string") return claims;
-    this.#observe(payload);
     return this.#atThisTime(remember(this.#valid, token, claims));
   }
 

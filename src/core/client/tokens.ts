@@ -35,9 +35,12 @@ export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, da
       throw fromCall(ask, error);
     }
   }
+  // JSON would drop `undefined`, and the node could not tell an unset variable from the wish for a token for all databases.
+  const databaseOf = (options: TokenOptions): string | null | undefined =>
+    options?.db ?? database ?? ("db" in Object(options) ? null : undefined);
   return {
     create: (name: string, options: TokenOptions) =>
-      ask<TokenInfo & { secret: string }>({ type: "create", name, body: { ...options, db: options?.db ?? database } }),
+      ask<TokenInfo & { secret: string }>({ type: "create", name, body: { ...options, db: databaseOf(options) } }),
     async *list({ db = database } = {}) {
       for (let after: string | null = ""; after !== null;) {
         const page: { tokens: TokenInfo[]; next: string | null } = await ask({ type: "list", db, after });

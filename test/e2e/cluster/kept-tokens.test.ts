@@ -164,17 +164,6 @@ describe("access tokens", () => {
     expect((await call(node, "POST /db/load", file, "ada:pw")).text).toContain("not the one that quolite creates");
   });
 
-  test("tables in the URL is ignored with a warning", async () => {
-    const node = await follower();
-    const { status, text } = await call(node, "POST /tokens/unlimited?tables=a", { perms: ["query"] });
-    expect(status, text).toBe(201);
-    const { secret, tables, warning } = JSON.parse(text);
-    expect(tables).toBeUndefined();
-    expect(warning).toMatch(/does not limit this token.*in the body/);
-    await expectAll(secret, 200);
-    await call(node, "DELETE /tokens/unlimited");
-  });
-
   test("/tokens rejects invalid requests with the reason, and changes nothing", async () => {
     const node = await follower();
     const perms = ["query"];
@@ -190,7 +179,9 @@ describe("access tokens", () => {
       ["POST /tokens/x", { perms, expires: "30 days" }, "400 expires must be"],
       ["POST /tokens/x", { perms, database: "a" }, "400 a token has"],
       ["POST /tokens/x", { perms, tables: { t: ["drop"] } }, '400 tables: "t" has the unknown action "drop"'],
-      ["POST /tokens/x?db=a", { perms }, "400 perms, db, expires and subject belong in the body"],
+      ["POST /tokens/x?db=a", { perms }, "400 perms, tables, db, expires and subject belong in the body"],
+      ["POST /tokens/x?tables=a", { perms }, "400 perms, tables, db"],
+      ["POST /tokens/x?tables=", { perms }, "400 perms, tables, db"],
       ["POST /tokens/a:b", { perms }, "400 expected a token's name"],
       ["DELETE /tokens/", undefined, "400 expected a token's name"],
       ["DELETE /tokens/x", undefined, "404 no such token: x"],

@@ -124,14 +124,17 @@ test("the library and the shell create, list and use tokens that are limited to 
   expect(shell(ada, ...lines, "SELECT * FROM secrets")).toMatch(/My notes.*CREATE TABLE.*42.*read.*secrets/s);
 });
 
-test("tables limits a provider's subject, and causes a warning in the file of -auth and in a JSON Web Token", async () => {
+test("tables limits a provider's subject, and grants nothing in the file of -auth or in a self-signed token", async () => {
   const issuer = new TokenIssuer();
   const tables = { notes: ["read"] } as const;
-  const files = {
-    "-auth": JSON.stringify([
+  const usersWith = (fields: object): string =>
+    JSON.stringify([
       { username: "*", perms: ["ready"] },
-      { username: "ada", password: "1", perms, tables },
-    ]),
+      { username: "ada", perms, ...fields },
+      { username: "bob", perms },
+    ]);
+  const files = {
+    "-auth": usersWith({}),
     "-auth-jwt-key": issuer.publicKey,
     "-auth-jwks": JSON.stringify({ keys: [createPublicKey(issuer.publicKey).export({ format: "jwk" })] }),
   };
@@ -152,6 +155,10 @@ test("tables limits a provider's subject, and causes a warning in the file of -a
   const pod = { iss: "idp", sub: "system:pod" };
   expect(await read("notes", pod)).toContain("[[0]]");
   expect(await read("secrets", pod)).toMatch(/"error":.*secrets/);
-  expect(await read("secrets", { sub: "ada", tables })).toContain("[[0]]");
-  await expect.poll(() => server.output).toMatch(/this user reaches all tables.*the claim "tables" .* has no effect/s);
+  expect(await read("secrets", { sub: "ada" })).toContain("[[0]]");
+  expect(await read("secrets", { sub: "ada", tables })).toMatch(/^unauthorized: .* can't enforce/);
+  writeFileSync(join(dir, "-auth"), usersWith({ tables }));
+  await expect.poll(() => server.output, { timeout: 20_000 }).toMatch(/locked out .* user 2: unknown key "tables"/);
+  expect(await read("secrets", { sub: "ada" })).toMatch(/^unauthorized/);
+  expect(await read("secrets", { sub: "bob" })).toContain("[[0]]");
 });

@@ -62,7 +62,7 @@ class Gate {
   }
 
   users(entries: readonly object[]) {
-    const users = parseCredentials(JSON.stringify(entries));
+    const users = parseCredentials(JSON.stringify(entries), true);
     if (!users.ok) throw new Error(users.error);
     return users.value.users;
   }
@@ -86,7 +86,7 @@ describe("the credential store", () => {
     [basic("rep:p:w:2"), "all", "deny"],
     [basic("ada:pw1"), "all", "allow"],
     [basic("grüße:ß"), "query", "allow"],
-    [basic("open:"), "query", "allow"],
+    [basic("open:"), "query", "deny"],
     [basic("open"), "query", "deny"],
     [basic(":x"), "query", "deny"],
     [basic("*:star"), "query", "deny"],

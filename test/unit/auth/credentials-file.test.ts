@@ -4,7 +4,7 @@ import { parseCredentials, type User } from "../../../src/core/auth/credentials-
 const hash = `$2b$10$${"a".repeat(53)}`;
 
 function usersOf(text: string): readonly User[] {
-  const users = parseCredentials(text);
+  const users = parseCredentials(text, true);
   if (!users.ok) throw new Error(users.error);
   return users.value.users;
 }
@@ -26,23 +26,50 @@ describe("a credentials file", () => {
     expect(usersOf(text)).toEqual([plain("ada", "a", "all"), plain("bob", ""), plain("*", "")]);
   });
 
-  test("the last entry wins when the credentials file lists a user name twice", () => {
-    const text = `[{"username":"ada","password":"a","perms":["all"]},{"username":"ada","password":"b"}]`;
-    expect(usersOf(text)).toEqual([plain("ada", "b")]);
+  test.each([
+    [{ tables: { readings: ["read"] } }, "only a token from POST /tokens"],
+    [{ tabels: [] }, "only a token from POST /tokens"],
+    [{ allowedTables: [] }, "only a token from POST /tokens"],
+    [{ database: "acme" }, 'with "db"'],
+    [{ db_name: "acme" }, 'with "db"'],
+    [{ Namespace: "acme" }, 'with "db"'],
+    [{ "db ": "acme" }, 'did you mean "db"'],
+    [{ db: null }, '"db" is null'],
+    [{ read_only: true }, 'in "perms"'],
+    [{ expires: "2020-01-01" }, "can expire"],
+    [{ password: undefined, pasword: "a" }, 'did you mean "password"'],
+    [{ password: undefined }, '"ada" has no password'],
+    [{ password: "" }, '"ada" has no password'],
+    [{ password: null }, '"ada" has no password'],
+  ])("a user with %j is refused, and the others are kept", (fields, reason) => {
+    const ada = { username: "ada", password: "a", perms: ["query"], ...fields };
+    expect(parseCredentials(JSON.stringify([{ username: "*", perms: ["ready"] }, ada]))).toMatchObject({
+      value: { users: [plain("*", "", "ready")], refusals: [expect.stringContaining(reason)] },
+    });
   });
 
-  test.each([
-    ["[]", 0],
-    ["{}", 0],
-    [' [ ] {"anything": }', 0],
-    ['[{"username":"]\\"["}] behind', 1],
-  ])("the credentials file %s is accepted", (text, count) => expect(usersOf(text)).toHaveLength(count));
+  test.each(["comment", "_comment", "//", "db_note", "description", "email", "id", "name", "title", "team", "created"])(
+    "a user may have a note under the key %s",
+    (key) =>
+      expect(usersOf(JSON.stringify([{ username: "ada", password: "a", [key]: "x" }]))).toEqual([plain("ada", "a")]),
+  );
+
+  test("no entry of a name that is listed more than once counts", () => {
+    const entries = ["ada", "bob", "ada", "ada"].map((username) => ({ username, password: "a" }));
+    const refusals = [3, 4].map((nth) => expect.stringContaining(`user ${nth}: the name "ada" is listed twice`));
+    expect(parseCredentials(JSON.stringify(entries))).toMatchObject({
+      value: { users: [plain("bob", "a")], refusals },
+    });
+  });
+
+  test.each(["[]", "{}"])("the credentials file %s has no users", (text) => expect(usersOf(text)).toEqual([]));
 
   test.each([
     ["", "JSON syntax error in line 1, column 1"],
     ["nonsense", "JSON syntax error in line 1, column 1"],
     ["[{}", "JSON syntax error in line 1, column 4"],
     [`[\n{"username":"a"},\n]`, "JSON syntax error in line 3, column 1"],
+    ['[{"username":"a"}], "db":"acme"}]', "JSON syntax error in line 1, column 19"],
     ["null", "expected a JSON array of users, found null"],
     [`{"username":"a"}`, "expected a JSON array of users, found an object"],
     ["[{},1]", "user 2: expected an object, found a number"],
@@ -57,10 +84,10 @@ describe("a credentials file", () => {
   );
 
   test("unknown keys and permissions in the credentials file produce warnings", () => {
-    const text = `[{"username":"ada","pasword":"a","perms":["exec","join-read-replica"]},{"Perms":["ALL"]}]`;
+    const text = `[{"username":"ada","password":"a","team":"b","perms":["exec","join-read-replica"]},{"Perms":["ALL"]}]`;
     const file = parseCredentials(text);
     expect(file.ok && file.value.warnings).toEqual([
-      `user 1: unknown key "pasword" has no effect`,
+      `user 1: unknown key "team" has no effect`,
       `user 1: unknown permission "exec" has no effect`,
       `user 2: unknown permission "ALL" has no effect`,
     ]);

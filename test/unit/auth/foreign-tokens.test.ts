@@ -178,12 +178,7 @@ test.each([
   expect(() => open(null, flags)).toThrow(message);
 });
 
-test("the claim tables causes one warning, and only in a token with a valid signature", async () => {
-  const { check, logged } = open([ec.jwk]);
-  const warnings = (): string[] => logged.filter((line) => line.includes('the claim "tables"'));
-  await check(ec.token());
-  expect(await check(ed.token({ tables: {} }, { kid: "c" }))).toBe("signature");
-  expect(warnings()).toEqual([]);
-  for (const table of ["a", "b"]) expect(await check(ec.token({ tables: { [table]: [] } }))).toEqual(ada);
-  expect(warnings()).toHaveLength(1);
+test("a provider's claims that look like restrictions are ignored, because its tokens grant nothing", async () => {
+  const { check } = open([ec.jwk]);
+  expect(await check(ec.token({ tables: { a: [] }, tenant: "acme" }))).toEqual(ada);
 });

@@ -78,7 +78,8 @@ export const tokenErrors: Readonly<Record<TokenRejection | WrongDatabase, string
   incomplete: "unauthorized: the token needs a string in its claim sub and a number in exp, and nbf must be a number",
   expired: "unauthorized: the token has expired",
   immature: "unauthorized: the token is not valid yet",
-  unsupported: "unauthorized: the token has the claim perm or gid, which this server can't enforce: use db, id or p",
+  unsupported:
+    "unauthorized: the token has a claim that looks like a restriction which this server can't enforce, such as tables, perms, database, expires, perm or gid: use db, id, p, a and exp, or a token from POST /tokens",
   audience: "unauthorized: the token's claim aud does not include the value of -auth-audience",
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
   "default-only": "unauthorized: this token reaches only the default database",

@@ -172,7 +172,6 @@ const administration: Members = {
       tables: tokenTables,
       secret: string,
       invalid: described(boolean, "Present if no current cluster key has sealed this token."),
-      warning: described(string, "Present if a part of the request that created the token was ignored."),
     },
   ),
   Tokens: object({ tokens: listOf(ref("Token")), next: nullable(string) }),

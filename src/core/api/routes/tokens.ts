@@ -2,8 +2,8 @@ import type { TokenCall } from "../../service/mod.ts";
 import { type ApiContext, type ApiHandler, parseJson, readBody, refuse, send, textError } from "../http/mod.ts";
 
 const bodyBytesMax = 8_192;
-const ignoredTablesWarning =
-  'tables in the URL does not limit this token: to limit it, withdraw it and create it with "tables": {"NAME": ["read"]} in the body';
+/** Parameters of other routes that would read as restrictions here. */
+const restrictingNames = ["db", "tables", "table", "ttl", "mode"];
 
 const nameOf = (c: ApiContext): string => c.var.target.path.slice("/tokens/".length);
 
@@ -17,15 +17,14 @@ export const listTokens: ApiHandler = (c) => {
 
 /** `POST /tokens/NAME` */
 export const createToken: ApiHandler = async (c) => {
-  const { database, tables, unknownNames, timeoutMs } = c.var.parameters;
+  const { unknownNames, timeoutMs } = c.var.parameters;
+  const search = new URLSearchParams(c.var.target.rawQuery ?? "");
   // Ignoring a restriction would make a token with more rights than the client has asked for.
-  if (database !== null || unknownNames.length > 0)
-    return send(c, textError(400, "perms, db, expires and subject belong in the body, not in the URL"));
+  if (unknownNames.length > 0 || restrictingNames.some((name) => search.has(name)))
+    return send(c, textError(400, "perms, tables, db, expires and subject belong in the body, not in the URL"));
   const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
   const parsed = body.ok ? parseJson(body.value) : body;
-  const call: TokenCall = { type: "create", name: nameOf(c), body: parsed.ok ? parsed.value : null, timeoutMs };
-  // Earlier releases accepted and ignored this parameter, so it can't be refused like the others.
-  return serve(c, call, tables.length > 0 ? ignoredTablesWarning : undefined);
+  return serve(c, { type: "create", name: nameOf(c), body: parsed.ok ? parsed.value : null, timeoutMs });
 };
 
 /** `DELETE /tokens/NAME` */
@@ -37,10 +36,10 @@ export const dropToken: ApiHandler = (c) => {
   return serve(c, { type: "drop", name: nameOf(c), db: database ?? undefined, timeoutMs });
 };
 
-async function serve(c: ApiContext, call: TokenCall, warning?: string): Promise<Response> {
+async function serve(c: ApiContext, call: TokenCall): Promise<Response> {
   const { service, parameters, caller } = c.var;
   const reply = await service.tokens(call, caller);
   if (reply.type !== "done") return refuse(c, reply);
-  const text = JSON.stringify({ ...reply.value, warning }, null, parameters.pretty ? 4 : 0);
+  const text = JSON.stringify(reply.value, null, parameters.pretty ? 4 : 0);
   return c.body(text, call.type === "create" ? 201 : 200, { "Cache-Control": "no-store" });
 }
