@@ -160,6 +160,12 @@ function runWithRules(plain: PlainConnection, sql: string): Expected {
 const withPlainRefusal = (answer: Answer): Answer =>
   /^not authorized: .* t3$/.test(answer.error ?? "") ? { error: refused } : answer;
 
+/** While `t3` is missing, the rules of `app` allow no writes at all, so a token without rules stands in. */
+function ruledTokenIn(world: World, database: string): string {
+  using plain = world.plain(database, "rqlite");
+  return hasFailed(plain.describe("SELECT 1 FROM main.t3")) ? "device" : "app";
+}
+
 /** Returns the header for a token, which is created on first use. Only `app` has table rules. */
 async function headersOf(world: World, rng: Rng, name: string): Promise<Record<string, string>> {
   const body = { perms: ["query", "execute"], ...(name === "app" && { tables: tableRules }) };
@@ -169,7 +175,7 @@ async function headersOf(world: World, rng: Rng, name: string): Promise<Record<s
 }
 
 async function withToken(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
-  const headers = await headersOf(world, rng, "app");
+  const headers = await headersOf(world, rng, ruledTokenIn(world, database));
   using plain = world.plain(database, "rqlite");
   const answers = await post(world, rng, urlOf("/db/request", database, "exact"), sqls, headers);
   world.compare(
@@ -183,9 +189,10 @@ async function queueWithTokens(world: World, { database, sqls, seed }: Step, rng
   const { cluster } = world;
   const node = rng.pick(cluster.nodes);
   const withdrawn = `device-${database}-${seed}`;
+  const ruled = ruledTokenIn(world, database);
   const writes = [];
   for (const sql of sqls) {
-    const name = rng.pick(["app", "app", "device", withdrawn]);
+    const name = rng.pick([ruled, ruled, "device", withdrawn]);
     writes.push({ sql, name, headers: await headersOf(world, rng, name) });
   }
   const sent = writes.map(async ({ sql, name, headers }) => {

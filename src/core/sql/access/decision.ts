@@ -7,6 +7,9 @@
  * tells apart: a write changes only its target, it can read another table only through a subquery, `IN table` or FROM, and only if the name is in
  * its text or in that of its views. A plain INSERT reads nothing.
  *
+ * A rule that takes an action away from `*` protects nothing if its name is misspelled, or its table was renamed. Any table without a rule
+ * could then be the one that was meant, so `*` doesn't grant that action until the name exists.
+ *
  * Each function returns the reason for a refusal, or null. All names are case-folded.
  *
  * A name that occurs in the text by coincidence can only cause a refusal. Modules keep their own statements prepared across users, so the
@@ -104,13 +107,27 @@ export function nestedRefusal(rights: TableRights, relations: Relations, access:
 
 function accessRefusal(rights: TableRights, relations: Relations, access: Access): string | null {
   const { table, action } = access;
-  if (action !== "read") return isGranted(rights, relations, access) ? null : denial(access);
+  if (action !== "read") return ruleRefusal(rights, relations, access);
   if (!relations.isInSchema(table)) {
     if (schemaTable.test(table) || openFunction.test(table)) return null;
     if (table.startsWith("pragma_")) return pragmaRefusal(table.slice("pragma_".length), null);
   }
-  const hidden = relations.revealedBy(table).find((one) => !isGranted(rights, relations, { table: one, action }));
-  return hidden === undefined ? null : denial({ table: hidden, action });
+  for (const revealed of relations.revealedBy(table)) {
+    const refusal = ruleRefusal(rights, relations, { table: revealed, action });
+    if (refusal !== null) return refusal;
+  }
+  return null;
+}
+
+function ruleRefusal(rights: TableRights, relations: Relations, access: Access): string | null {
+  if (!isGranted(rights, relations, access)) return denial(access);
+  if (rights.named.has(access.table) || relations.isShadow(access.table)) return null;
+  for (const [name, actions] of rights.named) {
+    // The coordination tables are created on first use.
+    if (!actions.has(access.action) && !relations.has(name) && !coordinationTables.includes(name))
+      return `${denial(access)}, because its rules make an exception to "*" for the table ${name}, which doesn't exist: create that table, or replace the token if the name is misspelled or has changed`;
+  }
+  return null;
 }
 
 function isGranted(rights: TableRights, relations: Relations, { table, action }: Access): boolean {

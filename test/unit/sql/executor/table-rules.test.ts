@@ -64,6 +64,27 @@ describe("table rules", () => {
     expect(error).toBe(isRefused ? "not authorized: this token may not read table secret" : undefined);
   });
 
+  test("let * grant nothing that the rule of a misspelled or renamed table would take away", () => {
+    const database = open();
+    const read = (table: string, rules: Options): string => database.query([`SELECT word FROM ${table}`], rules);
+    const misspelled = limitedTo({ "*": ["read"], secrets: [], open: ["read"] });
+    expect(read("secret", misspelled)).toMatch(/may not read table secret, because .* secrets, which doesn't exist/);
+    expect(read("open", misspelled)).not.toContain("error");
+    expect(read("docs", application)).not.toContain("error");
+    database.execute(["ALTER TABLE ü RENAME TO renamed"]);
+    for (const table of ["renamed", "docs"]) expect(read(table, application)).toContain("which doesn't exist");
+    database.execute(["ALTER TABLE renamed RENAME TO ü"]);
+    expect(read("docs", application)).not.toContain("error");
+  });
+
+  test("let * grant what no rule of a missing table takes away", () => {
+    const database = open();
+    database.execute(["DROP TABLE quolite_leases"]);
+    const rules = limitedTo({ "*": ["read", "insert"], later: tableActions, prices: ["read"], quolite_leases: [] });
+    expect(database.query(["SELECT word FROM open"], rules)).not.toContain("error");
+    expect(database.execute(["INSERT INTO open VALUES(9, 'c')"], rules)).toContain("prices, which doesn't exist");
+  });
+
   test("apply to a write in the middle of a string", () => {
     const database = open();
     expect(database.request(["SELECT 1; UPDATE secret SET word = 'x'; SELECT 2"], editor)).toContain("not authorized");
