@@ -99,13 +99,12 @@ function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {
     databaseDomain: config.httpDatabaseDomain,
     nodeId: config.nodeId,
     servedBy: httpAdvertised.text,
-    loopback: isLoopback(httpAddress)
-      ? {
-          names: [httpAddress.host, httpAdvertised.host],
-          port: httpAddress.port ?? 0,
-          hasTls: config.httpTls !== null,
-        }
-      : null,
+    listener: {
+      names: [httpAddress.host, httpAdvertised.host],
+      port: httpAddress.port ?? 0,
+      hasTls: config.httpTls !== null,
+      isLoopback: isLoopback(httpAddress),
+    },
     takesTokens: (keys ?? config.authTokenKeyFile ?? config.authJwks) !== null,
     takesPasswords: config.authFile !== null,
     bodyBytesMax: config.httpBodyBytesMax,

@@ -149,7 +149,8 @@ describe("a cluster with -http-db-domain and -tx-immediate", () => {
     [{ host: "acme.db.test", "x-namespace": "default" }, "", "default"],
     [{ host: "other.db.test", "x-namespace": "other" }, "?db=acme", "acme"],
     [{ host: "default.db.test" }, "", "default"],
-    [{ host: "acme.localhost" }, "", "default"],
+    [{ host: "acme.localhost" }, "", "acme is a database, but"],
+    [{ host: "app.localhost" }, "", "default"],
     [{ host: "other.db.test" }, "", "no such database: other"],
     [{ "x-namespace": "a&db=acme" }, "", "name"],
   ])("the headers %j with the query '%s' select %s, over HTTP and WebSockets", async (headers, search, expected) => {

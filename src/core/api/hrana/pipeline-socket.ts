@@ -114,14 +114,15 @@ export class PipelineSocket implements WebSocketListener {
 
   async #serve(id: number, query: string, body: Bytes): Promise<void> {
     const { service, config, targets } = this.#api;
-    const { parameters } = targets.read(this.#peer.url + query);
+    const target = targets.read(this.#peer.url + query);
+    const { parameters } = target;
     const isClosed = (): boolean => this.#isClosed || this.#pending.get(id) === "canceled";
     const caller = { authorization: this.#authorization || null, remoteAddress: this.#peer.remoteAddress, isClosed };
     this.#pending.set(id, "running");
     try {
       // The body is copied because it is a view of a buffer with other messages.
       if (parameters.ok && !this.#isLeaving && !this.#backpressure.isOn)
-        await this.#run(id, new Uint8Array(body), { service, config, parameters: parameters.value, caller });
+        await this.#run(id, new Uint8Array(body), { service, config, parameters: parameters.value, target, caller });
       else await this.#respond(id, useHttp, isClosed);
     } catch (error) {
       config.failed(error);

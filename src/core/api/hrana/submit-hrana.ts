@@ -18,8 +18,10 @@ import {
   boundText,
   deniedTokenText,
   markReplay,
+  misdirection,
   type Parameters,
   type RouteContext,
+  type Target,
   tokenErrors,
   untilRevoked,
   useBody,
@@ -36,7 +38,9 @@ const retryHeaders = { ...jsonHeaders, "Retry-After": "1" } as const;
 const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_TIMEOUT", "TRANSACTION_BUSY"]);
 
 /** The parts of a `RouteContext` that requests need once their bodies are read. */
-export type HranaContext = Pick<RouteContext, "service" | "config" | "parameters" | "caller">;
+export type HranaContext = Pick<RouteContext, "service" | "config" | "parameters" | "caller"> & {
+  readonly target: Pick<Target, "impliedNames">;
+};
 
 /** Runs the requests in a body that was read. */
 export type SubmitBody = (
@@ -85,6 +89,16 @@ type Admission = Outcome<Access, ApiResponse>;
 
 /** Returns what the caller may do. The error is the response for a caller who may not even read. */
 export function accessOf(context: HranaContext): Admission | Promise<Admission> {
+  const { service, target } = context;
+  if (target.impliedNames.length === 0) return permittedAccess(context);
+  return andThen(permittedAccess(context), (access) =>
+    andThen(access.ok ? misdirection(service, target, access.value.parameters) : null, (refusal) =>
+      refusal === null ? access : failed(errorResponse(refusal.status, refusal.message)),
+    ),
+  );
+}
+
+function permittedAccess(context: HranaContext): Admission | Promise<Admission> {
   const { caller, config, parameters } = context;
   // `admit` would also accept a user who is bound to a database.
   if (parameters.liftsTimeout)

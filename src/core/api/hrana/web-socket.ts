@@ -8,7 +8,15 @@ import {
   type WebSocketPeer,
   yieldToEvents,
 } from "../../ports/mod.ts";
-import { type Api, type Bytes, ordinaryBodyBytes, type Parameters, type Target } from "../http/mod.ts";
+import type { HranaFormat } from "../../sql/results/mod.ts";
+import {
+  type Api,
+  type ApiResponse,
+  type Bytes,
+  ordinaryBodyBytes,
+  type Parameters,
+  type Target,
+} from "../http/mod.ts";
 import { type ClientMessage, type ClientRequest, invalid, type Pause } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
@@ -53,6 +61,9 @@ const leaveMsMax = 5_000;
 
 const encoder = new TextEncoder();
 const [noJson, noIds] = [new Uint8Array(0), new Set<never>()];
+const otherDatabase = failed(
+  errorText("UNAUTHORIZED", "the stream belongs to the database of an earlier hello: open a new stream"),
+);
 const noMemory = failed(errorText("UNAVAILABLE", "too many requests in progress"));
 
 /** Serves libSQL's clients and our own over WebSockets. */
@@ -70,7 +81,8 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   messageBytesMax: Math.min(requestBytesMax, api.config.bodyBytesMax),
   subprotocolFor(headers) {
     // Browsers let any page open a WebSocket, so the node itself must reject foreign pages.
-    if (api.guard.pageAtPort(headers).type === "foreign") return null;
+    const page = api.guard.pageAtPort(headers);
+    if (page.type === "foreign" || page.type === "reader") return null;
     const offered = headers
       .get("sec-websocket-protocol")
       ?.split(",")
@@ -84,25 +96,48 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   urlOf: (url, headers) => api.namespaces.urlOf(url, headers, pipelineTarget(api, url)),
   connected(peer) {
     if (peer.subprotocol === pipelineSubprotocol) return new PipelineSocket(api, budgets, peer);
-    const { parameters } = pipelineTarget(api, peer.url);
+    const { parameters, impliedNames } = pipelineTarget(api, peer.url);
     // The URL's other parameters have no effect.
     const database = parameters.ok ? parameters.value.database : null;
     const own = api.targets.read(`http://localhost/${database === null ? "" : `?db=${database}`}`).parameters;
     assert(own.ok, "the name was checked");
     const mayNameOne = /\/dev\/|[?&]db\b/.test(peer.url);
-    return new HranaWebSocket(api, budgets, peer, own.value, !parameters.ok && mayNameOne ? parameters.error : null);
+    const error = !parameters.ok && mayNameOne ? parameters.error : null;
+    return new HranaWebSocket(api, budgets, peer, { parameters: own.value, impliedNames, error });
   },
 });
+
+/** What the URL of a WebSocket says about its database. */
+interface SocketTarget extends Pick<Target, "impliedNames"> {
+  readonly parameters: Parameters;
+  /** The reason why the client is refused at its `hello`, or null. */
+  readonly error: string | null;
+}
+
+/** What an accepted `hello` has established. */
+interface Login {
+  readonly authorization: string | null;
+  readonly database: string | null;
+}
+
+/**
+ * A `hello`, which governs the requests between itself and the next one. It settles once it has its response, and is null if it or an
+ * earlier one was refused.
+ */
+type Greeting = Promise<Login | null>;
 
 /** A request that is queued on its stream or running. */
 interface Waiting extends SocketRequest {
   readonly id: number;
+  readonly greeting: Greeting;
 }
 
 interface OpenStream {
   readonly stream: SocketStream;
   readonly waiting: Waiting[];
   isBusy: boolean;
+  /** The login of the stream's latest request, or null before the first. Its database never changes. */
+  login: Login | null;
   /** The client's ID for the stream's only cursor, or null if it has none. */
   cursorId: unknown;
   cursorMemory: Reservation | null;
@@ -112,12 +147,10 @@ interface OpenStream {
 class HranaWebSocket implements WebSocketListener {
   readonly #api: Api;
   readonly #peer: WebSocketPeer;
-  /** The reason why the client is refused at its `hello`, or null. */
-  readonly #urlError: string | null;
+  readonly #target: SocketTarget;
   readonly #isProtobuf: boolean;
   readonly #decoder: MessageDecoder;
   readonly #version: number;
-  readonly #parameters: Parameters;
   readonly #budgets: SocketBudgets;
   /** The database whose share of the budgets the client uses. It is known once `hello` has been accepted. */
   #database: string | null = anonymous;
@@ -139,15 +172,18 @@ class HranaWebSocket implements WebSocketListener {
   /** Number of messages that await a response. */
   #pending = 0;
   readonly #backpressure: Backpressure;
-  #authorization: string | null = null;
-  /** Settles once the last `hello` has its response. Null before the first `hello`. */
-  #greeted: Promise<void> | null = null;
+  /** The last `hello` that has arrived. Null before the first. */
+  #greeting: Greeting | null = null;
+  /** The last `hello` that was accepted. */
+  #login: Login | null = null;
+  /** Resolves once no stream is busy, while a refused `hello` waits for that. */
+  #idle: PromiseWithResolvers<void> | null = null;
   #unwatch = (): void => undefined;
   #isClosed = false;
   #isLeaving = false;
 
-  constructor(api: Api, budgets: SocketBudgets, peer: WebSocketPeer, parameters: Parameters, urlError: string | null) {
-    this.#urlError = urlError;
+  constructor(api: Api, budgets: SocketBudgets, peer: WebSocketPeer, target: SocketTarget) {
+    this.#target = target;
     this.#api = api;
     this.#peer = peer;
     this.#backpressure = new Backpressure(peer, api.config.timers, () => this.#isClosed);
@@ -159,7 +195,6 @@ class HranaWebSocket implements WebSocketListener {
     });
     // Clients that request no subprotocol speak version 1.
     this.#version = Number(/\d/.exec(peer.subprotocol)?.[0] ?? 1);
-    this.#parameters = parameters;
     this.#budgets = budgets;
     this.#memory = this.#reservation();
     this.#textMemory = this.#reservation();
@@ -194,13 +229,13 @@ class HranaWebSocket implements WebSocketListener {
   #decoded(message: ClientMessage | null): void {
     const { type, request_id: id, request } = message ?? {};
     if (message === null) this.#peer.close(closing.unreadable, "the message can't be decoded");
-    else if (type === "hello" && (this.#greeted === null || this.#version > 1)) this.#greet(message.jwt);
+    else if (type === "hello" && (this.#greeting === null || this.#version > 1)) this.#greet(message.jwt);
     else if (type !== "request" || !request) this.#misused("unknown message");
-    else if (this.#greeted === null) this.#misused("the first message must be hello");
+    else if (this.#greeting === null) this.#misused("the first message must be hello");
     else if (!hasRequest(this.#version, request.type))
       this.#misused(`version ${this.#version} of the protocol has no such request`);
     else if (id === invalid || request.sql === invalid) this.#misused("request_id must be a number, and sql a string");
-    else this.#request(Number(id), request);
+    else this.#request(Number(id), request, this.#greeting);
   }
 
   #reservation(budget = this.#budgets.state): Reservation {
@@ -264,25 +299,38 @@ class HranaWebSocket implements WebSocketListener {
 
   /** Checks a client's token. Later requests wait for the result. */
   #greet(token: unknown): void {
-    this.#authorization = typeof token === "string" ? `Bearer ${token}` : null;
-    this.#unwatch();
-    const before = this.#greeted;
-    const greet = async (): Promise<void> => {
-      await before;
-      const context = this.#contextOf();
-      const access = await this.#accessOf(context);
-      if (access.ok) {
-        this.#watchToken(context.caller.authorization);
-        this.#chargeTo(access.value.parameters.database);
-        return this.#send(encoder.encode('{"type":"hello_ok"}'));
+    const authorization = typeof token === "string" ? `Bearer ${token}` : null;
+    const before = this.#greeting;
+    const greet = async (): Greeting => {
+      if (before !== null && (await before) === null) return null;
+      const access = await this.#accessOf(this.#contextOf(authorization));
+      if (!access.ok) {
+        this.#refuse(access.error).catch(this.#broken);
+        return null;
       }
-      const error = await new ResponseText(access.error.body).whole();
-      await this.#send(encoder.encode(`{"type":"hello_error","error":${error}}`));
-      if (access.error.status === 503)
-        this.#peer.close(closing.overloaded, "the token can't be checked yet: try again");
-      else this.#misused("unauthorized");
+      const login = { authorization, database: access.value.parameters.database };
+      this.#login = login;
+      this.#watchToken(authorization);
+      this.#chargeTo(login.database);
+      await this.#send(encoder.encode('{"type":"hello_ok"}'));
+      return login;
     };
-    this.#greeted = greet().catch(this.#broken);
+    this.#greeting = greet().catch((error: unknown) => {
+      this.#broken(error);
+      return null;
+    });
+  }
+
+  /** Answers a refused `hello` and closes the connection, once the requests before it have their responses. */
+  async #refuse({ status, body }: ApiResponse): Promise<void> {
+    const error = await new ResponseText(body).whole();
+    if (this.#busyStreams > 0) {
+      this.#idle = Promise.withResolvers();
+      await this.#idle.promise;
+    }
+    await this.#send(encoder.encode(`{"type":"hello_error","error":${error}}`));
+    if (status === 503) this.#peer.close(closing.overloaded, "the token can't be checked yet: try again");
+    else this.#misused("unauthorized");
   }
 
   #watchToken(authorization: string | null): void {
@@ -291,7 +339,7 @@ class HranaWebSocket implements WebSocketListener {
     if (!this.#isClosed) this.#unwatch = this.#api.config.revocations.watch(authorization, end);
   }
 
-  #request(id: number, request: ClientRequest): void {
+  #request(id: number, request: ClientRequest, greeting: Greeting): void {
     const { type, sql_id: textId, sql } = request;
     if (type === "store_sql") {
       const error = this.#texts.store(textId, String(sql));
@@ -304,13 +352,13 @@ class HranaWebSocket implements WebSocketListener {
       const memory = this.#reservation(this.#api.bodyMemory);
       if (open === null) this.#misused("the ID of the stream or cursor is unknown or in use, or too many are open");
       else if (type === "open_stream" || type === "close_stream") {
-        open.waiting.push({ id, request: { type, json: noJson, textIds: noIds }, texts: noTexts, memory });
+        open.waiting.push({ id, greeting, request: { type, json: noJson, textIds: noIds }, texts: noTexts, memory });
         this.#wake(open);
       } else if (memory.add(request.json.length + requestBytes)) {
         // A short message may be a view of a much longer buffer, which it would keep alive.
         if (request.json.buffer.byteLength > request.json.length + requestBytes)
           request.json = new Uint8Array(request.json);
-        open.waiting.push({ id, request, texts: this.#texts.retain(request.textIds), memory });
+        open.waiting.push({ id, greeting, request, texts: this.#texts.retain(request.textIds), memory });
         this.#wake(open);
       } else this.#replyLater(id, noMemory);
     }
@@ -327,11 +375,11 @@ class HranaWebSocket implements WebSocketListener {
     if (type === "open_stream") {
       if (known !== null || this.#streams.size === streamsMax) return null;
       const stream = new SocketStream(
-        this.#run,
+        (format, body, always) => this.#run(open, format, body, always),
         this.#pause,
         this.#isProtobuf ? protobufResultBytesMax : Math.max(this.#api.config.bodyBytesMax, responseBytesMax),
       );
-      const open = { stream, waiting: [], isBusy: false, cursorId: null, cursorMemory: null };
+      const open: OpenStream = { stream, waiting: [], isBusy: false, login: null, cursorId: null, cursorMemory: null };
       this.#streams.set(id, open);
       return open;
     }
@@ -355,9 +403,9 @@ class HranaWebSocket implements WebSocketListener {
     const { stream, waiting } = open;
     open.isBusy = true;
     this.#busyStreams++;
-    await this.#greeted;
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      await this.#handle(open, next);
+      const login = await next.greeting;
+      if (login !== null) await this.#handle(open, next, login);
       this.#texts.release(next.texts);
       next.memory.resize(0);
     }
@@ -366,14 +414,16 @@ class HranaWebSocket implements WebSocketListener {
       await stream.close();
     }
     open.isBusy = false;
-    this.#busyStreams--;
+    if (--this.#busyStreams === 0) this.#idle?.resolve();
     this.#leaveWhenIdle();
   }
 
   /** Runs a request as soon as there is memory for its response. The memory stays reserved until the client reads it. */
-  async #handle(open: OpenStream, next: Waiting): Promise<void> {
+  async #handle(open: OpenStream, next: Waiting, login: Login): Promise<void> {
     const { stream } = open;
     const { type, json } = next.request;
+    const isSameDatabase = open.login === null || open.login.database === login.database;
+    if (isSameDatabase) open.login = login;
     const response = this.#reservation(this.#budgets.responses);
     // Running requests may be waiting for the lock of this stream's transaction.
     const mayWait = json !== noJson && !stream.hasTransaction;
@@ -384,9 +434,11 @@ class HranaWebSocket implements WebSocketListener {
     if (this.#backpressure.isOn) await this.#backpressure.untilOff();
     if (!this.#isClosed) {
       open.cursorMemory ??= this.#reservation();
+      const isClosing = type === "close_stream" || type === "close_cursor";
+      if (!isSameDatabase && !isClosing) await this.#reply(next.id, otherDatabase);
       // The length of a cursor's entries is known only after its statements have run.
-      const isRefused = type === "open_cursor" && !open.cursorMemory.add(entryBytes);
-      await this.#reply(next.id, isRefused ? noMemory : await stream.handle(next).catch(brokenOff));
+      else if (type === "open_cursor" && !open.cursorMemory.add(entryBytes)) await this.#reply(next.id, noMemory);
+      else await this.#reply(next.id, await stream.handle(next).catch(brokenOff));
       open.cursorMemory.resize(stream.cursorLength);
       if (this.#backpressure.isOn) await this.#backpressure.untilOff();
     }
@@ -395,31 +447,38 @@ class HranaWebSocket implements WebSocketListener {
     this.#blocked.shift()?.();
   }
 
-  readonly #run: RunBody = (format, body, always) => {
-    const context = this.#contextOf(always);
+  #run({ login }: OpenStream, format: HranaFormat, body: Bytes, always?: "always"): ReturnType<RunBody> {
+    assert(login !== null, "a stream runs requests only after a hello");
+    // The stream's own token may have expired, and the rollback of its transaction must not fail for that.
+    const { authorization } = always !== undefined && this.#login?.database === login.database ? this.#login : login;
+    const context = this.#contextOf(authorization, always);
     context.config.metrics.http.requests++;
     // Every request is authorized, because a token may expire and a user may lose a permission.
     return andThen(this.#accessOf(context), (access) =>
       access.ok ? submitBody(format, body, access.value, context, this.#isProtobuf) : access.error,
     );
-  };
+  }
 
   #accessOf(context: HranaContext): ReturnType<typeof accessOf> {
-    return this.#urlError === null ? accessOf(context) : failed(errorResponse(400, this.#urlError));
+    const { error } = this.#target;
+    return error === null ? accessOf(context) : failed(errorResponse(400, error));
   }
 
-  #contextOf(always?: "always"): HranaContext {
+  #contextOf(authorization: string | null, always?: "always"): HranaContext {
     const { service, config } = this.#api;
     const isClosed = (): boolean => this.#isClosed && always === undefined;
-    const caller = { authorization: this.#authorization, remoteAddress: this.#peer.remoteAddress, isClosed };
-    return { service, config, parameters: this.#parameters, caller };
+    const caller = { authorization, remoteAddress: this.#peer.remoteAddress, isClosed };
+    return { service, config, parameters: this.#target.parameters, target: this.#target, caller };
   }
 
-  /** Sends a reply, but not before the response to `hello`. */
+  /** Sends a reply, but not before the response to `hello`, and not after a refusal. */
   #replyLater(id: number, reply: SocketResponse): void {
-    this.#greeted
-      ?.then(() => this.#backpressure.untilOff())
-      .then(() => this.#reply(id, reply))
+    this.#greeting
+      ?.then(async (login) => {
+        if (login === null) return;
+        await this.#backpressure.untilOff();
+        await this.#reply(id, reply);
+      })
       .catch(this.#broken);
   }
 

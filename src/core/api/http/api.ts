@@ -29,7 +29,7 @@ export function createApi(service: Service, config: HttpConfig): Api {
     logins: new Logins(config, guard),
     bodyMemory: new BodyMemoryLimit(config.bodiesBytesMax, config.timers, config.readTimeoutMs, config.processMemory),
     targets,
-    namespaces: new Namespaces(targets, service, config),
+    namespaces: new Namespaces(targets, config),
     recorder: new RequestRecorder(config),
   };
 }

@@ -28,8 +28,13 @@ export interface HttpConfig {
   readonly allowOrigin: string | null;
   /** The domain whose subdomains name databases, if there is one. */
   readonly databaseDomain?: string | null;
-  /** The node's loopback port and the host names from its flags. Null if other machines can reach the port. */
-  readonly loopback: { readonly names: readonly string[]; readonly port: number; readonly hasTls: boolean } | null;
+  /** The node's own port, the host names from its flags, and whether only this machine can reach it. */
+  readonly listener: {
+    readonly names: readonly string[];
+    readonly port: number;
+    readonly hasTls: boolean;
+    readonly isLoopback: boolean;
+  };
   /** Null if authentication is disabled. */
   readonly authorizer: Authorizer | null;
   readonly userOf: FindUser;

@@ -10,12 +10,19 @@ export type Page =
   | { readonly type: "own" }
   /** A page that `-http-allow-origin` names. */
   | { readonly type: "named" }
+  /** Any page, if `-http-allow-origin` is `*` and the node has no users. `message` refuses everything but its reads. */
+  | { readonly type: "reader"; readonly message: string }
   /** A page of another member of the cluster. */
   | { readonly type: "member"; readonly origin: string }
   | { readonly type: "foreign"; readonly message: string };
 
 const own: Page = { type: "own" };
 const named: Page = { type: "named" };
+const reader: Page = {
+  type: "reader",
+  message:
+    "forbidden: on a node without users, -http-allow-origin '*' lets web pages only read, with GET or /db/query: name the page's origin instead, or set -cluster-key or -auth",
+};
 
 /** Addresses, names without a dot, and domains that nobody on the internet can own. */
 const localName = /^(?:[\d.]+|\[.*\]|[^.]*|(?:.*\.)?(?:localhost|localdomain|internal|lan|home\.arpa)\.?)$/;
@@ -27,15 +34,16 @@ const shownLengthMax = 200;
 export class PageGuard {
   readonly #service: Pick<Service, "memberUrls">;
   readonly #allowOrigin: string | null;
-  readonly #loopback: HttpConfig["loopback"];
+  readonly #listener: HttpConfig["listener"];
+  readonly #hasUsers: boolean;
   /** The last `Host` that was found to be this node's. */
   #knownHost = "";
 
-  constructor(service: Pick<Service, "memberUrls">, { allowOrigin, loopback, authorizer }: HttpConfig) {
+  constructor(service: Pick<Service, "memberUrls">, { allowOrigin, listener, authorizer }: HttpConfig) {
     this.#service = service;
     this.#allowOrigin = allowOrigin;
-    // With authentication enabled, DNS rebinding gains nothing, because the page has no credentials.
-    this.#loopback = authorizer === null && allowOrigin !== "*" ? loopback : null;
+    this.#listener = listener;
+    this.#hasUsers = authorizer !== null;
   }
 
   /** Classifies a request to the node's own port. Health checks may use any host name, because their response holds no data. */
@@ -43,7 +51,9 @@ export class PageGuard {
     const host = headers.get("host");
     if (host === null || host === this.#knownHost || route === "/readyz" || !this.#mayBeRebound(host, headers))
       return this.pageOf(headers);
-    const cure = "use localhost, name it in -http-adv-addr, or have your proxy send X-Forwarded-For";
+    if (this.#allowOrigin === "*") return reader;
+    const cure =
+      "use localhost or an IP address, name it in -http-adv-addr or -http-allow-origin, or have your proxy send X-Forwarded-For";
     return foreign(`a browser sent the host name ${shown(host)}, which is not a local one: ${cure}`);
   }
 
@@ -57,24 +67,27 @@ export class PageGuard {
     // Browsers send `Sec-Fetch-Site` to HTTPS and to localhost only.
     const isOwnHost = ["host", "x-forwarded-host"].some((name) => headers.get(name) === hostOf(source));
     if (site === null && (isOwnHost || source === originOf(url))) return own;
-    if (this.#allowOrigin === "*" || this.#allowOrigin === source) return named;
+    if (this.#allowOrigin === source || (this.#allowOrigin === "*" && this.#hasUsers)) return named;
     if (this.#service.memberUrls().some((url) => canonical(url) === canonical(source)))
       return { type: "member", origin: source };
+    if (this.#allowOrigin === "*") return reader;
     return foreign(`a web page of ${shown(source)} may not use this node: see -http-allow-origin`);
   }
 
-  /** A page can point its own host name at 127.0.0.1 (DNS rebinding), and then only the `Host` header reveals it. */
+  /** A page can point its own host name at a private address (DNS rebinding), and then only the `Host` header reveals it. */
   #mayBeRebound(host: string, headers: Headers): boolean {
-    const loopback = this.#loopback;
+    const { names, port, hasTls, isLoopback } = this.#listener;
+    // Such a page has neither credentials nor a certificate for its name.
+    if (this.#hasUsers || hasTls) return false;
     const name = nameOf(host);
     const isLocal =
-      loopback === null ||
-      loopback.hasTls ||
       localName.test(name) ||
-      [...loopback.names, hostOf(this.#allowOrigin ?? "")].some((known) => nameOf(known) === name);
+      // Anybody in the local network can claim such a name, but can reach a public port anyway.
+      (!isLoopback && name.endsWith(".local")) ||
+      [...names, hostOf(this.#allowOrigin ?? "")].some((known) => nameOf(known) === name);
     if (isLocal) this.#knownHost = host;
     // Such a page can send the headers of a proxy, but it has to name the node's port.
-    return !isLocal && mayBeBrowser(headers) && (portOf(host) === loopback.port || !isProxied(headers));
+    return !isLocal && mayBeBrowser(headers) && (portOf(host) === port || !isProxied(headers));
   }
 }
 

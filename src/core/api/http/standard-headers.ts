@@ -37,7 +37,7 @@ export function headersFor(
     const { "WWW-Authenticate": _, ...others } = standard;
     headers = others;
   }
-  if (page.type === "named") return { ...headers, ...forOtherOrigins };
+  if (page.type === "named" || page.type === "reader") return { ...headers, ...forOtherOrigins };
   if (page.type !== "member") return headers;
   return {
     ...headers,

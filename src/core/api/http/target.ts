@@ -12,6 +12,8 @@ export interface Target {
   readonly route: string;
   /** The error is the body of a 400. */
   readonly parameters: Outcome<Parameters>;
+  /** Parts that select no database, although a client may think so: the host `NAME.localhost`, and a path before a Hrana route. */
+  readonly impliedNames: readonly string[];
 }
 
 const cachedUrlLengthMax = 512;
@@ -82,9 +84,33 @@ function parseTarget(url: string): Target {
   const rawQuery = pathEnd === end ? null : url.slice(pathEnd + 1, end);
   const rawPath = pathStart < 0 ? "/" : url.slice(pathStart, pathEnd);
   const path = percentDecode(rawPath, false);
-  if (!path.ok) return { path: "", rawQuery, route: rawPath, parameters: failed(`invalid URL escape "${path.error}"`) };
+  if (!path.ok)
+    return {
+      path: "",
+      rawQuery,
+      route: rawPath,
+      parameters: failed(`invalid URL escape "${path.error}"`),
+      impliedNames: [],
+    };
   const parameters = withNameIn(path.value, parseParameters(rawQuery ?? ""));
-  return { path: path.value, rawQuery, route: routedPath(path.value), parameters };
+  const impliedNames = impliedNamesIn(hostIn(url), path.value);
+  return { path: path.value, rawQuery, route: routedPath(path.value), parameters, impliedNames };
+}
+
+export const hostIn = (url: string): string => /^\w+:\/\/([^/?#]*)/.exec(url)?.[1] ?? "";
+
+/** Matches a host in the domain `localhost`, and captures its first label. */
+export const underLocalhost = /^([\w-]{1,64})\.(?:[\w.-]{1,190}\.)?localhost\.?(?::\d+)?$/i;
+/** The last parts of a path are the ones that the client has added to a proxy's prefix. */
+const impliedPartsMax = 4;
+
+function impliedNamesIn(host: string, path: string): readonly string[] {
+  const parts = path
+    .slice(0, Math.max(0, path.search(hranaEnd)))
+    .split("/")
+    .slice(-impliedPartsMax);
+  const names = [underLocalhost.exec(host)?.[1] ?? "", ...parts].map((name) => name.toLowerCase());
+  return names.filter((name) => databaseNameError(name) === null);
 }
 
 const hranaEnd = /\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$/;

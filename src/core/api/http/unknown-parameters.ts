@@ -1,4 +1,3 @@
-import type { HttpRequest } from "../../ports/mod.ts";
 import type { HttpConfig } from "./config.ts";
 import { type Parameters, similarParameter } from "./parameters.ts";
 import type { Target } from "./target.ts";
@@ -26,13 +25,6 @@ export function unknownParameterLog({ notice }: Pick<HttpConfig, "notice">): (ta
 const isForDatabase = (name: string): boolean =>
   /(?:^|\?)(?:(?:db|database)(?:[_-]?name)?|namespace)$/i.test(name.trim());
 
-/** Returns the parameter or header with which a request tries to name a database, if it has no `db`. */
-export function strayDatabaseWord(
-  { database, unknownNames }: Parameters,
-  headers: HttpRequest["headers"],
-): string | null {
-  if (database !== null) return null;
-  // `default` is what libSQL's server calls the default database.
-  if ((headers.get("x-namespace") ?? "default") !== "default") return "x-namespace";
-  return unknownNames.find(isForDatabase) ?? null;
-}
+/** Returns the parameter with which a request tries to name a database, if it has no `db`. */
+export const strayDatabaseWord = ({ database, unknownNames }: Parameters): string | null =>
+  database === null ? (unknownNames.find(isForDatabase) ?? null) : null;

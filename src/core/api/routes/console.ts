@@ -66,7 +66,7 @@ export const consoleFile: ApiHandler = async (c) => {
   c.header("Cache-Control", "no-cache");
   c.header("Vary", "Accept-Encoding", { append: true });
   c.header("X-Content-Type-Options", "nosniff");
-  if (path === prefix) c.header("Content-Security-Policy", policyOf(service.memberUrls(), config.loopback !== null));
+  if (path === prefix) c.header("Content-Security-Policy", policyOf(service.memberUrls(), config.listener.isLoopback));
   if (c.req.header("If-None-Match")?.includes(`"${file.hash}"`)) return c.body(null, 304);
   c.header("Content-Type", file.type);
   if (isGzip) c.header("Content-Encoding", "gzip");
@@ -155,7 +155,7 @@ async function describe(c: ApiContext, authorization: string | null): Promise<Re
   };
   const node = {
     node: config.nodeId,
-    loopback: config.loopback !== null,
+    loopback: config.listener.isLoopback,
     recording_changes: service.isRecordingChanges(),
   };
   return c.json({ ...about, ...node }, 200, notStored);

@@ -13,12 +13,13 @@ import {
   failureResponse,
   headersFor,
   ignoreKey,
+  isForOneDatabase,
+  misdirection,
   type Page,
   type Parameters,
   RequestCaller,
   type RouteContext,
   revocableRequest,
-  routesInDatabase,
   standardHeadersOf,
   strayDatabaseWord,
   type Target,
@@ -92,7 +93,9 @@ export class Exchange {
 
   /** Returns the refusal for a request from a foreign web page, or null. This is the only check for a CORS preflight. */
   checkPage(): ApiResponse | null {
-    if (this.#page.type !== "foreign") return null;
+    if (this.#page.type !== "foreign" && this.#page.type !== "reader") return null;
+    const isRead = /^(?:GET|HEAD|OPTIONS)$/.test(this.#request.method) || this.#target.route === "/db/query";
+    if (this.#page.type === "reader" && isRead) return null;
     const isLink = this.#request.method === "GET" && this.#request.headers.get("sec-fetch-dest") === "document";
     return isLink && consolePage.test(this.#target.path)
       ? null
@@ -145,24 +148,25 @@ export class Exchange {
     if (!parameters.ok)
       return failed(textError(400, parameters.error, path.includes("/dev/") ? { "Content-Type": "text/plain" } : {}));
     // The request would run in the default database. Clients may rely on that as long as the cluster has no named databases.
-    const stray = strayDatabaseWord(parameters.value, this.#request.headers);
-    const isAffected =
-      stray !== null && routesInDatabase.test(route) && (route !== "/" || this.#request.method === "POST");
-    if (isAffected && this.#api.service.usesDatabases())
+    const stray = strayDatabaseWord(parameters.value);
+    if (stray !== null && isForOneDatabase(this.#request.method, route) && this.#api.service.usesDatabases())
       return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
     if (this.#endpoint.rules.ignoresKeys) ignoreKey(this.#request, this.#api.config, `with ${this.#endpoint.label}`);
     return parameters;
   }
 
-  #apply(decision: Decision, parameters: Parameters): Admission {
+  #apply(decision: Decision, parameters: Parameters): Admission | Promise<Admission> {
     const { permissions, isInDatabase, keepsTableRules } = this.#endpoint.rules;
     const hasTableRules = typeof decision === "object" && decision.tableRules !== undefined;
     if (hasTableRules && !keepsTableRules) return failed(deniedResponse(decision, permissions ?? []));
     if (isInDatabase || hasTableRules) {
       const scoped = admitted(decision, parameters);
-      return scoped.ok
-        ? this.#accept(scoped.value)
-        : failed(deniedResponse(scoped.error, permissions ?? [], this.#caller));
+      if (!scoped.ok) return failed(deniedResponse(scoped.error, permissions ?? [], this.#caller));
+      const checked = isInDatabase ? misdirection(this.#api.service, this.#target, scoped.value) : null;
+      if (checked === null) return this.#accept(scoped.value);
+      return checked.then((refusal) =>
+        refusal === null ? this.#accept(scoped.value) : failed(textError(refusal.status, refusal.message)),
+      );
     }
     if (decision !== "allow") return failed(deniedResponse(decision, permissions ?? [], this.#caller));
     if (parameters.database === null || !permissions?.some(isAboutData)) return this.#accept(parameters);

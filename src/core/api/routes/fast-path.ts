@@ -25,7 +25,7 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
     const endpoint = endpoints.get(request.method)?.get(target.route);
     if (endpoint === undefined || !target.parameters.ok) return null;
     // The meaning of such a request depends on whether the cluster has named databases, so the main thread decides.
-    if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
+    if (strayDatabaseWord(target.parameters.value) !== null) return null;
     const exchange = new Exchange(api, endpoint, request, api.namespaces.targetOf(request, target), connection, true);
 
     const finish = (response: ApiResponse): HttpResponse => {

@@ -18,7 +18,7 @@ export type ApiSettings = Pick<
   | "databaseDomain"
   | "nodeId"
   | "servedBy"
-  | "loopback"
+  | "listener"
   | "takesTokens"
   | "takesPasswords"
   | "bodyBytesMax"

@@ -32,8 +32,8 @@ describe("the console's files", () => {
       "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self' data: blob:; base-uri 'none'; " +
         "form-action 'none'; frame-ancestors 'none'; connect-src 'self' https://db-2.example.com:4001",
     );
-    const loopback = { names: ["here"], port: 4001, hasTls: false };
-    expect(await policyOf(new FakeNode({}, { loopback }))).toContain(
+    const listener = { names: ["here"], port: 4001, hasTls: false, isLoopback: true };
+    expect(await policyOf(new FakeNode({}, { listener }))).toContain(
       "connect-src 'self' http://localhost:* http://127.0.0.1:*",
     );
   });

@@ -102,7 +102,7 @@ export class FakeNode {
       servedBy: "here:4001",
       allowOrigin: null,
       nodeId: "n1",
-      loopback: null,
+      listener: { names: [], port: 4001, hasTls: false, isLoopback: false },
       authorizer: null,
       gunzip,
       revocations: new Revocations(() => false, { after: () => () => undefined, soon: () => undefined }),

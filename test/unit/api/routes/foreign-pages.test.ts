@@ -3,9 +3,9 @@ import type { HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import { FakeNode, listAuthorizer } from "./fake-node.ts";
 
 type Headers = Record<string, string>;
-const loopback = { names: ["127.0.0.1", "db.example.org"], port: 4001, hasTls: false };
+const listener = { names: ["127.0.0.1", "db.example.org"], port: 4001, hasTls: false, isLoopback: true };
 const members = { memberUrls: () => ["http://localhost:4003", "https://N3.example.org:443"] };
-const nodeWith = (config: Partial<HttpConfig> = {}): FakeNode => new FakeNode(members, { loopback, ...config });
+const nodeWith = (config: Partial<HttpConfig> = {}): FakeNode => new FakeNode(members, { listener, ...config });
 const evil = "https://evil.example";
 /** The minimal headers that each browser sends in a request to a DNS-rebound host name. */
 const direct = { host: "evil.example:4001", connection: "keep-alive", "accept-encoding": "gzip, deflate" };
@@ -85,15 +85,35 @@ test("-http-allow-origin admits requests from the configured origin only", async
   expect(await passes(foreign, { allowOrigin: evil })).toBe(true);
   expect(await passes({ referer: `${evil}/a`, "sec-fetch-site": "cross-site" }, { allowOrigin: evil })).toBe(true);
   expect(await passes(foreign, { allowOrigin: "https://good.example" })).toBe(false);
-  expect(await passes({ ...foreign, host: "evil.example:4001" }, { allowOrigin: "*" })).toBe(true);
 });
 
-test("the DNS rebinding check applies only to a node on loopback without users and without TLS", async () => {
+test("-http-allow-origin * lets a foreign page only read, unless the node has users", async () => {
+  const any = { allowOrigin: "*" };
+  for (const headers of [{ origin: evil }, { ...chromium, origin: "http://evil.example:4001" }]) {
+    expect(await passes(headers, any)).toBe(false);
+    expect(await passes(headers, { ...any, authorizer: listAuthorizer })).toBe(true);
+    const node = nodeWith(any);
+    expect((await node.send("GET", "/db/query?q=SELECT+1", { headers })).status).toBe(200);
+    expect((await node.post("/db/query", '["SELECT 1"]', headers)).status).toBe(200);
+    for (const path of ["/", "/db/request", "/db/load", "/v3/pipeline", "/databases/a"])
+      expect(await (await node.post(path, "[]", headers)).text()).toContain("name the page's origin");
+    expect((await node.send("DELETE", "/remove", { headers })).status).toBe(403);
+  }
+  expect(await passes({}, any)).toBe(true);
+  expect(await passes({ origin: "http://localhost:4003" }, any)).toBe(true);
+});
+
+test("the DNS rebinding check applies on any address, but only without users and without TLS", async () => {
   const headers = { ...chromium, host: "db.example:4001" };
-  expect(await passes(headers, { loopback: null })).toBe(true);
-  expect(await passes(headers, { loopback: { ...loopback, hasTls: true } })).toBe(true);
+  const onNetwork = { listener: { ...listener, isLoopback: false } };
+  expect(await passes(headers, onNetwork)).toBe(false);
+  expect(await passes(headers, { ...onNetwork, allowOrigin: "http://db.example:4001" })).toBe(true);
+  expect(await passes({ host: "db.example:4001" }, onNetwork)).toBe(true);
+  const multicast = { ...chromium, host: "pi.local:4001" };
+  expect([await passes(multicast, onNetwork), await passes(multicast)]).toEqual([true, false]);
+  expect(await passes(headers, { listener: { ...listener, hasTls: true } })).toBe(true);
   expect(await passes(headers, { authorizer: listAuthorizer })).toBe(true);
-  expect(await passes({ origin: evil }, { authorizer: listAuthorizer, loopback: null })).toBe(false);
+  expect(await passes({ origin: evil }, { authorizer: listAuthorizer })).toBe(false);
   // An app that mounts the API has its own host names, so only the origin is checked.
   expect((await nodeWith().app.request("/status", { headers })).status).toBe(200);
   expect((await nodeWith().app.request("/status", { headers: { origin: evil } })).status).toBe(403);

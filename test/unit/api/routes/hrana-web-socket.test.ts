@@ -255,7 +255,7 @@ test("the token in a Hrana hello authorizes every request, and a second hello re
   const authorizer: HttpConfig["authorizer"] = (caller, permissions) =>
     listAuthorizer({ ...caller, authorization: caller.authorization?.replace("Bearer ", "") ?? null }, permissions);
   const stranger = new Client([], { authorizer }).say({ type: "hello" }).ask(open, execute("a"));
-  expect((await stranger.hears(3))[0]).toMatchObject({
+  expect((await stranger.hears(1))[0]).toMatchObject({
     type: "hello_error",
     error: { code: "AUTH_HTTP_HEADER_MISSING" },
   });
@@ -266,6 +266,58 @@ test("the token in a Hrana hello authorizes every request, and a second hello re
   client.say({ type: "hello", jwt: "query execute" }).ask(execute("a"));
   await client.hears(5);
   expect(client.node.calls[1]?.argument).toMatchObject({ endpoint: "request" });
+});
+
+/** Binds the tokens `a`, `a2` and `b` to the database of their first letter, and refuses all others. */
+const tenants: HttpConfig["authorizer"] = async ({ authorization }) => {
+  const database = /^Bearer ([ab])2?$/.exec(authorization ?? "")?.[1];
+  return database === undefined ? "deny" : { database };
+};
+const hello = (jwt: string): Json => ({ type: "hello", jwt });
+const submitted = ({ node }: Client): readonly unknown[] =>
+  node.calls
+    .filter(({ name }) => name === "submit")
+    .map(({ argument }) => (argument as StatementCall).requestOptions.options.database);
+
+test("a request runs with the hello before it, and its stream keeps that database", async () => {
+  const client = new Client([], { authorizer: tenants }).say(hello("a")).ask(open, execute("for a"));
+  client.say(hello("a2")).ask(execute("renewed"));
+  client.say(hello("b")).ask(execute("on the stream of a"), close, open, execute("for b"));
+  const errors = (await client.hears(10)).filter(({ type }) => type === "response_error");
+  expect(errors).toMatchObject([{ request_id: 3, error: { message: expect.stringContaining("open a new stream") } }]);
+  expect(submitted(client)).toEqual(["a", "a", "b"]);
+});
+
+test("a refused hello lets the requests before it finish, and everything after it is ignored", async () => {
+  const slow = Promise.withResolvers<Reply>();
+  const client = new Client([slow.promise], { authorizer: tenants }).say(hello("a"));
+  client.ask(open, execute("slow"), execute("queued")).say(hello("wrong")).ask(execute("ignored"));
+  client.say(hello("a")).ask(execute("ignored, too"), { type: "store_sql", sql_id: 1, sql: "x" });
+  await expect.poll(() => client.bodies.length).toBe(1);
+  slow.resolve(ok("0.0.0"));
+  await expect.poll(() => client.closedWith).toBe(1008);
+  expect(client.received.map(({ type }) => type).join()).toBe(
+    "hello_ok,response_ok,response_ok,response_ok,hello_error",
+  );
+  expect(client.bodies).toHaveLength(2);
+});
+
+test("a disconnect rolls a transaction back with the latest token for its database", async () => {
+  const tokens: (string | null)[] = [];
+  const authorizer: HttpConfig["authorizer"] = (caller, permissions) => {
+    tokens.push(caller.authorization);
+    return tenants(caller, permissions);
+  };
+  for (const [later, used] of [
+    ["a2", "Bearer a2"],
+    ["b", "Bearer a"],
+  ] as const) {
+    const client = new Client([ok(transaction)], { authorizer }).say(hello("a")).ask(open, execute("BEGIN"));
+    await client.say(hello(later)).hears(4);
+    client.disconnect();
+    await expect.poll(() => submitted(client)).toEqual(["a", "a"]);
+    expect(tokens.at(-1)).toBe(used);
+  }
 });
 
 test("a Hrana WebSocket is closed with 1013 (try again later) while the keys to verify its token are missing", async () => {
@@ -300,9 +352,9 @@ test("a JSON Hrana WebSocket is closed on a binary message, or on a duplicate or
 
 test("an object in place of a request ID or stored SQL closes the Hrana WebSocket without crashing the node", () => {
   const object = { toString: 1 };
-  const hello = (): Client => new Client().say({ type: "hello" });
-  expect(hello().say({ type: "request", request_id: object, request: open }).closedWith).toBe(1008);
-  expect(hello().ask({ type: "store_sql", sql_id: 1, sql: object }).closedWith).toBe(1008);
+  const greeted = (): Client => new Client().say({ type: "hello" });
+  expect(greeted().say({ type: "request", request_id: object, request: open }).closedWith).toBe(1008);
+  expect(greeted().ask({ type: "store_sql", sql_id: 1, sql: object }).closedWith).toBe(1008);
 });
 
 test("a Hrana WebSocket is closed after 32,768 pending requests from a client that reads no responses", async () => {
@@ -377,9 +429,8 @@ test("the WebSocket handshake selects the newest offered Hrana subprotocol, and 
     choose(offer("x")),
     choose(offer("hrana3-protobuf")),
   ]).toEqual(["", "hrana2", "hrana3", null, "hrana3-protobuf"]);
-  const loopback = { names: [], port: 4001, hasTls: false };
   const guest = { ...offer("quolite-replica"), host: "hub.example.com", upgrade: "websocket" };
-  expect(choose(guest, { loopback })).toBe("quolite-replica");
+  expect(choose(guest)).toBe("quolite-replica");
   expect(choose({ ...guest, origin: "http://elsewhere" })).toBe(null);
   expect(choose({ origin: "http://here:4001" })).toBe("");
   expect(choose({ origin: "http://elsewhere" })).toBe(null);
@@ -401,7 +452,7 @@ test.each([
 ])("a Hrana WebSocket opened at %s uses the database %s", async (path, database) => {
   const client = new Client([], {}, "hrana3", path).say({ type: "hello" });
   await client.ask(open, execute("a")).hears(3);
-  expect((client.node.asked as StatementCall).requestOptions.options.database).toBe(database);
+  expect(submitted(client)).toEqual([database]);
 });
 
 test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
