@@ -6,7 +6,8 @@ import { basicAuth } from "hono/basic-auth";
 import { mount } from "hono/mount";
 import { open } from "quolite";
 
-const db = await open({ dir: "api-data" });
+// The database has no users of its own, because this server asks for the password.
+const db = await open({ dir: "api-data", withoutClusterKey: true });
 await db.execute("CREATE TABLE IF NOT EXISTS note(id INTEGER PRIMARY KEY, text TEXT)");
 
 const app = new Hono()

@@ -37,6 +37,7 @@ export { HeldLeases } from "./held-leases.ts";
 export { pragmasParameter } from "./kept-pragmas.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export type { Plan, RunnerOptions } from "./migrations/mod.ts";
+export { openMountResponse } from "./open-mount.ts";
 export { tokenFailure } from "./tokens.ts";
 export { TransactionQueue, tooManyWaiting } from "./transaction-queue.ts";
 export {

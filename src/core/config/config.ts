@@ -131,7 +131,7 @@ export interface Config {
   readonly shutdownStepdown: boolean;
   /** File of the cluster's keys; null: they come from the environment, or there are none. */
   readonly clusterKeyFile: string | null;
-  /** Whether a secured data directory may be served without its key. */
+  /** Whether the node may serve everybody without a key or users, even if its data directory was secured. */
   readonly isKeyWaived: boolean;
   /** File of users and their permissions; null: everybody may do everything. */
   readonly authFile: string | null;

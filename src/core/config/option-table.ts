@@ -39,7 +39,7 @@ const http = {
   "http-allow-origin": string(
     "",
     "ORIGIN",
-    "Origin allowed to make cross-origin requests, or * for any. Sent in the Access-Control-Allow-Origin header.",
+    "Origin allowed to make cross-origin requests, or * for any; without users, * lets pages only read.",
   ),
   "http-db-domain": string(
     "",
@@ -86,9 +86,13 @@ const security = {
     "File with the secret from quolite key; enables mutual TLS between nodes and makes clients authenticate.",
     { ours: true },
   ),
-  "without-cluster-key": bool(false, "Serve a data directory that a cluster key has secured, without the key.", {
-    ours: true,
-  }),
+  "without-cluster-key": bool(
+    false,
+    "Serve everybody without a key or users, even on a public address or with data that a key has secured.",
+    {
+      ours: true,
+    },
+  ),
   auth: string("", "FILE", "JSON file of users, passwords and permissions; without it, all requests are allowed."),
   "auth-jwt-key": string(
     "",

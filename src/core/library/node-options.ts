@@ -10,7 +10,7 @@ export interface NodeOptions {
   readonly httpAddr?: string | undefined;
   /** `-http-adv-addr`: HTTP address to advertise to others; defaults to -http-addr. */
   readonly httpAdvAddr?: string | undefined;
-  /** `-http-allow-origin`: Origin allowed to make cross-origin requests, or * for any. Sent in the Access-Control-Allow-Origin header. */
+  /** `-http-allow-origin`: Origin allowed to make cross-origin requests, or * for any; without users, * lets pages only read. */
   readonly httpAllowOrigin?: string | undefined;
   /** `-http-db-domain`: Let the host name NAME.DOMAIN select the named database NAME, as in libSQL. */
   readonly httpDbDomain?: string | undefined;
@@ -116,7 +116,7 @@ export interface NodeOptions {
   readonly raftReapReadOnlyNodeTimeout?: string | undefined;
   /** `-cluster-key`: File with the secret from quolite key; enables mutual TLS between nodes and makes clients authenticate. */
   readonly clusterKey?: string | undefined;
-  /** `-without-cluster-key`: Serve a data directory that a cluster key has secured, without the key. */
+  /** `-without-cluster-key`: Serve everybody without a key or users, even on a public address or with data that a key has secured. */
   readonly withoutClusterKey?: boolean | undefined;
   /** `-auth`: JSON file of users, passwords and permissions; without it, all requests are allowed. */
   readonly auth?: string | undefined;

@@ -17,6 +17,7 @@ import {
   type ImportData,
   type ImportResponse,
   type NodeEvent,
+  openMountResponse,
   refusalCode,
   type SendOptions,
   type SqlParameters,
@@ -103,6 +104,7 @@ type NodeRun = Pick<
   | "ownerAuthorization"
   | "httpApp"
   | "isSuperseded"
+  | "mayBeMounted"
   | "restoring"
   | "runDirect"
 > & {
@@ -403,6 +405,7 @@ export class NodeTransport implements Transport {
     const run = this.#node.current;
     await this.#node.restarting();
     if (this.#node.isReassignedSince(run)) return new Response(`${reassignedText}\n`, { status: 404 });
+    if (!isAddress && !this.#node.current.mayBeMounted) return openMountResponse();
     return (await this.#node.current.httpApp()).fetch(withOwnBody(request));
   }
 

@@ -1,7 +1,7 @@
 import { Certificates, type ClusterKeys, readNodeTls } from "../auth/mod.ts";
 import { done, type Outcome } from "../base/mod.ts";
 import { type Config, isLoopback } from "../config/mod.ts";
-import type { Logger, Peers, PeerTls, RuntimePorts } from "../ports/mod.ts";
+import type { Logger, Peers, PeerTls, Process, RuntimePorts } from "../ports/mod.ts";
 
 /** How this node connects to other nodes. */
 export interface PeerSecurity {
@@ -38,11 +38,26 @@ export async function securePeers(
   return done({ peers: keyed, tls: keyed.tls, watch });
 }
 
-/** For a node without a cluster key, returns a warning if other machines can use one of its ports without credentials. */
-export function exposureWarning({ authFile, httpAddress, httpTls, raftAddress, nodeTls }: Config): string | null {
-  const unverified = [...(httpTls?.verifyClient ? [] : [httpAddress]), ...(nodeTls?.verifyClient ? [] : [raftAddress])];
-  const exposed = unverified.filter((address) => !isLoopback(address)).map(({ text }) => text);
-  if (authFile !== null || exposed.length === 0) return null;
+/** What follows from the addresses of a node that has no cluster key. */
+export type Exposure =
+  { readonly type: "protected" } | { readonly type: "allowed" | "refused"; readonly message: string };
+
+/** Refuses a port that other machines can use without credentials, unless the operator allows it. `rqlited` starts open, as rqlite does. */
+export function exposureOf(
+  config: Config,
+  program: Process["program"],
+  closedPorts: readonly ("http" | "raft")[],
+): Exposure {
+  const { authFile, httpAddress, httpTls, raftAddress, nodeTls, isOutboundOnly, isKeyWaived } = config;
+  const isHttpOpen = !closedPorts.includes("http") && !httpTls?.verifyClient;
+  const isRaftOpen = !closedPorts.includes("raft") && !isOutboundOnly && !nodeTls?.verifyClient;
+  const open = [...(isHttpOpen ? [httpAddress] : []), ...(isRaftOpen ? [raftAddress] : [])];
+  const exposed = open.filter((address) => !isLoopback(address)).map(({ text }) => text);
+  if (authFile !== null || exposed.length === 0) return { type: "protected" };
+  const anyone = `anyone who can reach ${exposed.join(" or ")}`;
   const cure = "run `quolite key > cluster.key` once, and start every node with -cluster-key cluster.key";
-  return `warning: anyone who can reach ${exposed.join(" or ")} can read and change all data; to prevent that, ${cure}`;
+  if (isKeyWaived || program === "rqlited")
+    return { type: "allowed", message: `warning: ${anyone} can read and change all data; to prevent that, ${cure}` };
+  const others = "add users with -auth instead, or pass -without-cluster-key if you trust the whole network";
+  return { type: "refused", message: `${anyone} could read and change all data: ${cure}; ${others}` };
 }

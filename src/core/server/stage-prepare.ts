@@ -7,7 +7,7 @@ import { type Network, NoNetwork } from "../peers/transport/mod.ts";
 import { GuestOutbox } from "./guest-outbox.ts";
 import { isMarkedSecured } from "./missing-key.ts";
 import type { NodeBase, PeerAccess, Prepared } from "./node-stages.ts";
-import { exposureWarning, type PeerSecurity, securePeers } from "./peer-security.ts";
+import { exposureOf, type PeerSecurity, securePeers } from "./peer-security.ts";
 import { openHostOf } from "./stage-create.ts";
 
 /** Reads and checks what the configuration names: keys, certificates, users, and plans for backups. It opens no port. */
@@ -45,10 +45,12 @@ async function prepareMember(base: NodeBase, hasher: Hasher): Promise<Outcome<Pe
   const openedKeys = await openClusterKeys(ports, config, log);
   if (!openedKeys.ok) return openedKeys;
   const keys = openedKeys.value;
-  const warning = keys === null ? exposureWarning(config) : null;
-  if (warning !== null) base.say(warning);
   if (keys === null && isMarkedSecured(ports.files, config)) missingKey.found();
   if (missingKey.fatalError !== null) return failed(missingKey.fatalError);
+  const { process: system } = ports;
+  const exposure = keys === null ? exposureOf(config, system.program, base.closedPorts) : null;
+  if (exposure?.type === "refused") return failed(exposure.message);
+  if (exposure?.type === "allowed") base.say(exposure.message);
   const security = await securePeers(ports, config, keys, log);
   if (!security.ok) return security;
   return done({ network: await memberNetwork(base, hasher, security.value), keys, followHub: null });

@@ -346,7 +346,7 @@ describe("advertised addresses", () => {
     const told = [`127.0.0.1:${second.ports.http}`, `127.0.0.1:${second.ports.raft}`];
     const flags = ["-http-addr", `0.0.0.0:${second.ports.http}`, "-http-adv-addr", told[0] ?? ""];
     const raftFlags = ["-raft-addr", `0.0.0.0:${second.ports.raft}`, "-raft-adv-addr", told[1] ?? ""];
-    await second.start([...flags, ...raftFlags, "-join", first.raftAddress]);
+    await second.start([...flags, ...raftFlags, "-without-cluster-key", "-join", first.raftAddress]);
     await eventually(async () => {
       const nodes = JSON.parse((await ask(first, "/nodes")).text);
       expect(nodes.n2).toMatchObject({ addr: told[1], api_addr: `http://${told[0]}`, reachable: true });

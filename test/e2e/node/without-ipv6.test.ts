@@ -15,6 +15,7 @@ test.skipIf(!canFilter).each(["node", "bun", "deno"] as const)(
     const flags = [
       ...["-http-addr", `0.0.0.0:${ports.http}`, "-http-adv-addr", `127.0.0.1:${ports.http}`],
       ...["-raft-addr", `0.0.0.0:${ports.raft}`, "-raft-adv-addr", `127.0.0.1:${ports.raft}`],
+      "-without-cluster-key",
     ];
     const server = await ServerProcess.start({ runtime, dir: join(workspace(), "data"), flags, ports, under });
     onTestFinished(async () => {

@@ -22,7 +22,7 @@ import type { Cases } from "./verdicts.ts";
 
 /** Runs `use` with a new database in memory. */
 export async function withDatabase(open: Open, use: (db: Database) => Promise<void>): Promise<void> {
-  const db = await open({ memory: true });
+  const db = await open({ memory: true, withoutClusterKey: true });
   try {
     await use(db);
   } finally {
@@ -477,7 +477,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, tempDir: string): 
       message: /for joinInterval: parse error/,
     });
     const nativeResponse = Response;
-    const first = await member(firstRaft, { httpAddr: `127.0.0.1:${http}` });
+    const first = await member(firstRaft, { httpAddr: `127.0.0.1:${http}`, withoutClusterKey: true });
     await assert.rejects(open({ memory: true, httpAddr: `127.0.0.1:${http}` }), {
       code: "OPEN_FAILED",
       message: /choose another one with httpAddr$/,

@@ -14,11 +14,10 @@ const client = await open({
   url: "http://localhost:4001",
   fetch: async (url, options) => {
     // On Deno, the body of a write is a stream, which can be read only once.
-    const request = new Request(url, options);
-    const body = await request.clone().text();
+    const body = await new Request(url, options).text();
     sent.push(body);
     await beforeRequest(body);
-    return node.fetch(request);
+    return node.fetch(url, { ...options, body: body || null });
   },
 });
 afterAll(async () => {

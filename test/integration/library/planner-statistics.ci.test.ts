@@ -82,8 +82,7 @@ test("the leader analyzes large tables and counts the small ones of the default 
   for (const db of databases) await db.exec(`${jobs}; ${padding}; ${table(`"it's ""1"""`, 9999)}; ${smallTables}`);
   const small = await node.databases.create("small");
   await small.exec(table("t", 10_000));
-  const lastIndex = async () =>
-    (await node.fetch(new Request("http://node/status?key=store.raft.last_log_index"))).json();
+  const lastIndex = async () => (await node.fetch("/status?key=store.raft.last_log_index")).json();
   const expectNoWrite = async () => {
     const before = await lastIndex();
     await pass();

@@ -46,6 +46,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     copyStatus: () => ({ hasLeader: false, ageMs: 0, problem: "no connection to the hub" }),
     restoring: () => null,
     runDirect: () => null,
+    mayBeMounted: false,
     ownerAuthorization: () => null,
     get directReads() {
       return unused();

@@ -114,6 +114,8 @@ export interface RemoteOptions<Auth extends string | AuthFunction = string> exte
   readonly auth?: Auth | undefined;
   /** Replaces the global `fetch`, for example to present a client certificate. The client then opens no WebSocket. */
   readonly fetch?: ((url: string, options: RequestInit) => Promise<Response>) | undefined;
+  /** Lets `db.fetch` pass on `Request` objects although the nodes have no users. The application must authenticate them itself. */
+  readonly withoutClusterKey?: boolean | undefined;
 }
 
 /** The error with which a call rejects. */
@@ -378,7 +380,10 @@ export interface TokenOptions {
   readonly perms: readonly string[];
   /** Limits the token to these tables and actions, such as `{ readings: ["insert"] }`. It can then never change the schema. */
   readonly tables?: TokenTables | undefined;
-  /** Confines the token to this named database or, with `"(default)"` and `tables`, to the default database. */
+  /**
+   * Confines the token to this named database or, with `"(default)"` and `tables`, to the default database. Leave it out for a token
+   * that reaches all databases: a cluster with named databases refuses `undefined`.
+   */
   readonly db?: string | undefined;
   /** The token's lifetime, such as `"720h"`. By default it never expires. */
   readonly expires?: string | undefined;

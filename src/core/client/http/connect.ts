@@ -24,7 +24,17 @@ const refusal = (message: string): Error => failure("OPEN_FAILED", message);
 
 /** Connects to remote nodes. Resolves once one of them has responded to a query. */
 export async function connect(given: WebPorts, options: RemoteOptions<string | AuthFunction>): Promise<Database> {
-  const { url, auth, fetch: send = given.fetch, schema, database, level, freshness, ...rest } = options ?? {};
+  const {
+    url,
+    auth,
+    fetch: send = given.fetch,
+    schema,
+    database,
+    level,
+    freshness,
+    withoutClusterKey,
+    ...rest
+  } = options ?? {};
   const [other] = Object.entries(rest).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) throw refusal(`a database with a url has no option ${other}`);
   const consistency = consistencyOf({ level, freshness });
@@ -42,7 +52,7 @@ export async function connect(given: WebPorts, options: RemoteOptions<string | A
   };
   const credentials = new Credentials(ports, auth === undefined ? credentialsOf(urls) : auth);
   const sender = new Sender(ports, new NodeList(ports, first, others), credentials, level === "none");
-  const transport = new HttpTransport(sender, ports.timers, consistency);
+  const transport = new HttpTransport(sender, ports.timers, consistency, withoutClusterKey === true);
   try {
     await transport.open();
   } catch (error) {

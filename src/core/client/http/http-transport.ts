@@ -22,6 +22,7 @@ import {
   leaseRoute,
   linearizable,
   type NodeEvent,
+  openMountResponse,
   pragmasParameter,
   refusalCode,
   type SendOptions,
@@ -118,8 +119,17 @@ export class HttpTransport implements Transport {
   readonly #named: Named | null;
   /** Resolves once a node has shown that it supports named databases. */
   #supportsNames: Promise<void> | null = null;
+  /** Whether visitors' requests may be passed on: the application allows it, or a node has shown that it has users. */
+  #mayBeMounted: boolean;
 
-  constructor(sender: Sender, timers: Pick<Timers, "after">, consistency: Consistency, named: Named | null = null) {
+  constructor(
+    sender: Sender,
+    timers: Pick<Timers, "after">,
+    consistency: Consistency,
+    mayBeMounted: boolean,
+    named: Named | null = null,
+  ) {
+    this.#mayBeMounted = mayBeMounted;
     this.consistency = consistency;
     this.#checking = { consistency: consistency.level === "none" ? anyCopy : linearizable };
     this.#sender = sender;
@@ -140,7 +150,7 @@ export class HttpTransport implements Transport {
   }
 
   inDatabase(name: string): Transport {
-    return new HttpTransport(this.#sender, this.#timers, this.consistency, { name, root: this });
+    return new HttpTransport(this.#sender, this.#timers, this.consistency, this.#mayBeMounted, { name, root: this });
   }
 
   /** Sends a request in this transport's database. */
@@ -313,10 +323,14 @@ export class HttpTransport implements Transport {
     });
   }
 
-  handle(input: Request | URL | string, options: RequestInit = {}): Promise<Response> {
+  async handle(input: Request | URL | string, options: RequestInit = {}): Promise<Response> {
     const isAddress = typeof input === "string" || input instanceof URL;
+    if (!isAddress && !this.#mayBeMounted) {
+      if (!(await this.#hasUsers(input.signal))) return openMountResponse();
+      this.#mayBeMounted = true;
+    }
     const init = isAddress ? options : passedOn(input);
-    const kind = /^(?:GET|HEAD)$/i.test(init.method ?? "GET") ? "read" : "write";
+    const kind = /^(?:GET|HEAD|OPTIONS)$/i.test(init.method ?? "GET") ? "read" : "write";
     const path = pathOf(isAddress ? input : input.url);
     return this.#send({
       path,
@@ -327,6 +341,13 @@ export class HttpTransport implements Transport {
       isRaw: true,
       read: async (response) => (isAddress ? response : withRelativeLocation(response, path)),
     });
+  }
+
+  /** A node with users names its realm in every response. */
+  async #hasUsers(signal: AbortSignal): Promise<boolean> {
+    const response = await this.handle("/", { method: "OPTIONS", headers: { authorization: "" }, signal });
+    await response.body?.cancel();
+    return response.headers.has("www-authenticate");
   }
 
   async close(): Promise<void> {

@@ -24,7 +24,7 @@ async function client(lifeSeconds: number | null = null) {
     return Response.json({ result, nodes: [], id: 1 });
   };
   const ports = { clock: time, timers: time, entropy: { fill: randomFillSync }, fetch, WebSocket: undefined };
-  const db = await connect(ports, { url: "http://a", auth });
+  const db = await connect(ports, { url: "http://a", auth, withoutClusterKey: true });
   state.used.length = 0;
   return { db, time, state, read: () => db.query("SELECT 1") };
 }
