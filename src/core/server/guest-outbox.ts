@@ -59,6 +59,7 @@ export class GuestOutbox {
       link: {
         route: () => this.#network.route,
         problem: () => host.copy.problem,
+        isMisfit: () => host.copy.misfit !== null,
         locate: (target) => this.#locate(target),
       },
       targetOf: (database) => this.#targetOf(database),
@@ -70,14 +71,15 @@ export class GuestOutbox {
 
   async #targetOf(name: string | undefined): Promise<Outcome<OutboxTarget, TextReply>> {
     const { host, services } = this.#built;
-    const { scope } = host.copy;
+    const { scope, misfit } = host.copy;
+    if (misfit !== null) return failed(unavailable(misfit));
     if (scope.type === "one-database") {
       if (name !== undefined) return failed(refusal("UNSUPPORTED", oneDatabaseRefusals.namedDatabase));
       return scope.database === null ? failed(noTarget) : done({ type: "own", identity: scope.database });
     }
     if (host.node.commitIndex === 0 && !host.copy.isLost) return failed(noTarget);
     if (name === undefined) return done({ type: "default" });
-    const identity = host.copy.serves ? await services.identities.findHere(name, "none") : undefined;
+    const identity = host.copy.isReadable ? await services.identities.findHere(name, "none") : undefined;
     if (identity === undefined)
       return failed(unavailable(`this guest's copy can't tell now which database is called ${name}`));
     return identity === null ? failed(noSuchDatabase(name)) : done({ type: "named", name, identity });
@@ -85,7 +87,7 @@ export class GuestOutbox {
 
   async #locate(target: OutboxTarget): Promise<OutboxTarget> {
     const { host, services } = this.#built;
-    if (target.type !== "named" || target.identity === 0 || !host.isOpen || !host.copy.serves) return target;
+    if (target.type !== "named" || target.identity === 0 || !host.isOpen || !host.copy.isReadable) return target;
     return { ...target, name: (await services.identities.nameHere(target)) ?? target.name };
   }
 }

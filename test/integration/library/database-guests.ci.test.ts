@@ -1,10 +1,8 @@
 /** What an application can do on a guest of one database, and what it is told otherwise. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
-import type { Transaction } from "../../../src/core/client/mod.ts";
 import { administer, allRows, EmbeddedFleet, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
-import { filesWith } from "../../support/guests.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const ballastBytes = 500_000;
@@ -150,70 +148,45 @@ test("the hub counts a guest's lag in changes of its own database", async () => 
   fleet.link.disconnect();
 });
 
-test("a directory with all databases refuses a token for one, and works again once it is deleted", async () => {
-  const { fleet, shop, hubToken } = await startShops();
-  const till = await fleet.guest("till");
-  fleet.write("till.token", readFileSync(hubToken, "utf8"));
-  await reports(till, `${fleet.path("till")} has data of others: give this guest a token without db, or`);
-  await expect(till.execute("INSERT INTO t VALUES('astray')")).rejects.toThrow();
-  expect(await rowsOf(till)).toBe("old");
-  await till.close();
-  rmSync(fleet.path("till"), { recursive: true });
-  expect(await rowsOf(await fleet.guest("till"))).toBe("of-shop");
-  expect(await rowsOf(shop)).toBe("of-shop");
-});
+const misfit = "token is for another database";
 
-test("an open guest moves to the database of each new token, and keeps no saved copy", async () => {
-  const { fleet, hub, hubToken } = await startShops();
-  const till = await fleet.guest("till", { hubToken });
+test.for([
+  ["one database, and then for another", { db: "shop" }, { db: "other" }, "of-shop", "of-other"],
+  ["one database, and then for all", { db: "shop" }, {}, "of-shop", "old"],
+  ["all databases, and then for one", {}, { db: "other" }, "old", "of-other"],
+] as const)("a guest with a token for %s keeps its data and serves none", async ([, first, second, held, granted]) => {
+  const { fleet, hub } = await startShops();
+  const hubToken = fleet.path("device.token");
   const giveToken = async (name: string, terms: object): Promise<void> =>
-    void fleet.write("shop.token", readFileSync(await fleet.token(hub, name, terms), "utf8"));
-  await giveToken("renewed", { db: "shop" });
-  await expect.poll(() => fleet.lines.join()).toContain("connected to the hub as renewed");
-  expect(fleet.lines.join()).not.toContain("starts again");
-  await giveToken("other", { db: "other" });
-  await shows(till, "of-other");
-  expect(filesWith(fleet.path("till"), "of-shop")).toEqual([]);
-  await giveToken("all", {});
-  await shows(till, "old");
-  expect(await rowsOf(till.database("shop"))).toBe("of-shop");
-  expect(existsSync(fleet.path("till/replaced.sqlite"))).toBe(false);
-  expect(fleet.lines.join()).not.toContain("damag");
+    void fleet.write("device.token", readFileSync(await fleet.token(hub, name, terms), "utf8"));
+  await giveToken("first", first);
+  const running = await fleet.guest("till", { hubToken });
+  await giveToken("second", second);
+  await reports(running, misfit);
+  await expect(rowsOf(running)).rejects.toThrow(misfit);
+  await expect(running.outbox.add(["INSERT INTO t VALUES('astray')"])).rejects.toThrow(misfit);
+  await expect(running.execute("INSERT INTO t VALUES('astray')")).rejects.toThrow();
+  for (const path of ["/db/backup?noleader", "/db/watch?q=SELECT+1", "/db/query?level=auto&q=SELECT+1"])
+    expect(await (await running.fetch(path)).text(), path).toContain(misfit);
+  await running.close();
+
+  await expect(fleet.guest("till", { hubToken })).rejects.toThrow(misfit);
+  await giveToken("third", first);
+  const restarted = await fleet.guest("till", { hubToken });
+  expect(await rowsOf(restarted)).toBe(held);
+  await restarted.close();
+
+  rmSync(fleet.path("till"), { recursive: true });
+  expect(await rowsOf(await fleet.guest("till", { hubToken: fleet.path("second.token") }))).toBe(granted);
 });
 
-test("calls that began before a guest got another database don't write to that one", async () => {
-  const { fleet, hub, hubToken } = await startShops();
-  const till = await fleet.guest("till", { hubToken, level: "linearizable" });
-  const astray = "INSERT INTO t VALUES('astray')";
-  const begun = Promise.withResolvers<void>();
-  const moved = Promise.withResolvers<void>();
-  const slow = async (tx: Transaction): Promise<void> => {
-    await moved.promise;
-    await tx.execute(astray);
-  };
-  const halfDone = async (tx: Transaction): Promise<void> => {
-    await tx.execute(astray);
-    begun.resolve();
-    await slow(tx);
-  };
-  const calls: Promise<unknown>[] = [slow, halfDone].map((work) => till.transaction(work, "parallel"));
-  await begun.promise;
-  const otherToken = readFileSync(await fleet.token(hub, "other", { db: "other" }), "utf8");
-  await hub.tokens.drop("shop");
-  await reports(till, "withdrawn");
-  calls.push(
-    till.execute(astray),
-    till.batch([astray]),
-    ...[1, 2].map(() => till.transaction((tx) => tx.execute(astray))),
-  );
-  const outcomes = Promise.allSettled(calls);
-  fleet.write("shop.token", otherToken);
-  await expect.poll(() => rowsOf(till), { timeout: 30_000 }).toContain("of-other");
-  moved.resolve();
-  const reasons = (await outcomes).map((one) => (one.status === "rejected" ? String(one.reason) : "done"));
-  await till.execute("INSERT INTO t VALUES('later')");
-  expect(await rowsOf(hub.database("other"))).toBe("of-other later");
-  expect(reasons).toEqual(calls.map(() => expect.stringContaining("was given another database")));
+test("a guest goes on with a new token for the same database", async () => {
+  const { fleet, hub, hubToken, shop } = await startShops();
+  const till = await fleet.guest("till", { hubToken });
+  fleet.write("shop.token", readFileSync(await fleet.token(hub, "renewed", { db: "shop" }), "utf8"));
+  await expect.poll(() => fleet.lines.join()).toContain("connected to the hub as renewed");
+  await shop.execute("INSERT INTO t VALUES('later')");
+  await shows(till, "of-shop later");
 });
 
 test("a guest of one database whose page is damaged copies it again", async () => {

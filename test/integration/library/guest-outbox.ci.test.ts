@@ -327,9 +327,14 @@ test("a guest of one database writes to that one through a rename, and holds its
   const till = await fleet.guest("till", { hubToken });
   const reassign = async (db: string): Promise<void> => {
     await hub.tokens.drop("shop-till");
-    await reports(till, "withdrawn");
-    await till.outbox.add([["INSERT INTO t VALUES(?)", `before-${db}`]]);
     await fleet.token(hub, "shop-till", { db });
+  };
+  const addOffline = async (value: string): Promise<void> => {
+    await hub.tokens.drop("shop-till");
+    await reports(till, "withdrawn");
+    await till.outbox.add([["INSERT INTO t VALUES(?)", value]]);
+    await fleet.token(hub, "shop-till", { db: "other" });
+    await expect.poll(async () => (await till.outbox.status()).problem).toContain("for another database");
   };
   await expect(till.database("other").outbox.add(["DELETE FROM t"])).rejects.toThrow("holds only one database");
   await till.outbox.add(["INSERT INTO t VALUES('first')"]);
@@ -338,17 +343,13 @@ test("a guest of one database writes to that one through a rename, and holds its
   await till.outbox.flush();
   expect(await rowsOf(till)).toBe("shop first second");
 
-  await reassign("other");
-  await expect.poll(async () => (await till.outbox.status()).problem).toContain("for another database");
-  await till.outbox.add(["INSERT INTO t VALUES('third')"]);
-  await shows(hub.database("other"), "other third");
+  await addOffline("kept");
   await reassign("renamed");
-  await shows(hub.database("renamed"), "shop first second before-other");
-  await expect.poll(() => till.outbox.rejectHeld()).toBe(1);
-  await till.outbox.resendRejected();
-  await expect(till.outbox.flush({ timeoutMs: 300 })).rejects.toThrow("still pending");
-  expect([await rowsOf(hub), await rowsOf(hub.database("other"))]).toEqual(["old", "other third"]);
-  expect(await rowsOf(hub.database("renamed"))).toBe("shop first second before-other");
+  await shows(hub.database("renamed"), "shop first second kept");
+  await addOffline("given-up");
+  expect(await till.outbox.rejectHeld()).toBe(1);
+  expect(JSON.stringify((await till.outbox.status()).rejected)).toContain("given-up");
+  expect([await rowsOf(hub), await rowsOf(hub.database("other"))]).toEqual(["old", "other"]);
 });
 
 test("a write can't attach another database, which the user who has added it may be denied", async () => {

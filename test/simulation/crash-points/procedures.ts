@@ -7,7 +7,6 @@ export const subjectName = "subject";
 export const salesSql = "SELECT group_concat(item) || ' ' || sum(length(note)) FROM sales";
 /** What `salesSql` finds in each state that a cluster has had. */
 export const states = {
-  blank: "no such table: sales",
   shared: "shared,shared 6000",
   old: "shared,shared,lost,lost 12000",
   new: "shared,shared,new,new 12000",
@@ -24,8 +23,6 @@ export interface Procedure {
   readonly savedAs: RegExp | null;
   /** A file that the node has at some time, unless the events have led it into another procedure. */
   readonly passes: RegExp;
-  /** A text that no file may contain in the end. */
-  readonly forgets?: string;
   readonly keepsVote: boolean;
   readonly needsRepair: boolean;
   /** Leaves the disks on which the procedure begins with the node's next start. */
@@ -119,29 +116,6 @@ async function fallBehind(site: Site, flags: readonly string[]): Promise<void> {
   await hub.send("POST", "/erase", {}, settleMs);
 }
 
-/** The node is a guest of one database, whose token is replaced by one for another. */
-async function reassign(site: Site): Promise<void> {
-  const hub = site.host("n1");
-  const subject = site.host(subjectName);
-  const openShop = async (db: string, item: string): Promise<void> => {
-    await hub.fetch("POST", `/databases/${db}`);
-    await hub.fetch("POST", `/db/execute?db=${db}`, ["CREATE TABLE sales(item, note)"]);
-    for (const one of ["shared", item]) await sell(site, hub, one, `/db/execute?db=${db}`);
-    const token = await hub.fetch("POST", `/tokens/${db}`, { perms: ["replicate", "query", "execute"], db });
-    subject.put(tokenFile, JSON.parse(token).secret);
-  };
-  hub.start();
-  await hub.reachLeader();
-  await openShop("former", "lost");
-  subject.start(guestFlags);
-  await subject.reachLeader();
-  await subject.fetch("POST", "/db/execute", ["UPDATE sales SET note = upper(note)"]);
-  await site.sim.sleep(settleMs);
-  subject.node.kill();
-  subject.put("data/replaced.sqlite", "L".repeat(4096));
-  await openShop("next", "new");
-}
-
 const usual = { others: ["n1"], mayServe: [], savedAs: null, keepsVote: false, needsRepair: false } as const;
 
 const survivor = (position: string, moreEntries: number, passes: RegExp): Procedure => ({
@@ -195,20 +169,9 @@ export const procedures: readonly Procedure[] = [
   damaged("guest", guestFlags),
   {
     ...usual,
-    name: "reassigned-guest",
-    flags: guestFlags,
-    mayServe: ["old"],
-    passes: /^data\/raft\/reassigned$/,
-    forgets: "L".repeat(100),
-    prepare: reassign,
-  },
-  {
-    ...usual,
     name: "repair",
     others: ["n1", "n2"],
     flags: ["-join=n1:4002,n2:4002"],
-    // It joins as a new node, which has no copy yet.
-    mayServe: ["blank", "shared"],
     passes: /^data\/damaged-1\//,
     needsRepair: true,
     prepare: (site) => damage(site, ["n1", "n2"], joinFlags),

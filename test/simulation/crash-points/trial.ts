@@ -27,7 +27,7 @@ export interface TrialResult {
 const hardStatePath = "data/hard-state";
 /** Files that exist only during a procedure. */
 const unfinished =
-  /^data\/(?:raft\/(?:superseded|damaged|set-aside|reassigned|peers\.json)$|replacement$|patch\.tmp$|image-\d+\.patch$|damaged\/)/;
+  /^data\/(?:raft\/(?:superseded|damaged|set-aside|peers\.json)$|replacement$|patch\.tmp$|image-\d+\.patch$|damaged\/)/;
 /** Lets the node finish its work in the background, where a crash can strike too. */
 const settleMs = 1_500;
 const readPauseMs = 5;
@@ -168,13 +168,11 @@ export class Trial {
   }
 
   #checkFiles(): void {
-    const { savedAs, passes, forgets, needsRepair } = this.#procedure;
+    const { savedAs, passes, needsRepair } = this.#procedure;
     const { disk } = this.#subject;
     if (!this.#subject.hasHad(passes)) this.#note("the node goes through the procedure", `it never had ${passes}`);
     const left = [...disk.keys()].filter((path) => unfinished.test(path));
     if (left.length > 0) this.#note("nothing is left over", `found ${left.join(", ")}`);
-    const [kept] = [...disk].find(([, bytes]) => forgets !== undefined && Buffer.from(bytes).includes(forgets)) ?? [];
-    if (kept !== undefined) this.#note("the former database is deleted", `${kept} has its rows`);
     if (needsRepair) this.#checkMovedFiles(disk);
     if (savedAs !== null) this.#checkSavedCopies([...disk].filter(([path]) => savedAs.test(path)));
   }

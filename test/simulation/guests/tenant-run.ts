@@ -26,8 +26,6 @@ const bystanders = ["", "db=shop"] as const;
 interface Device {
   readonly node: SimulatedNode;
   tenant: Tenant;
-  /** The tenant whose data it may still serve, until it has heard of its new token. */
-  former: Tenant | null;
 }
 
 export class TenantRun {
@@ -107,7 +105,7 @@ export class TenantRun {
     for (const [name, terms] of Object.entries(liarTokens))
       this.#liarSecrets.set(name, await fleet.createToken(name, { ...terms, db: "thief" }));
     for (const node of fleet.guests) {
-      const device = { node, tenant: await this.#createTenant(), former: null };
+      const device = { node, tenant: await this.#createTenant() };
       this.#devices.push(device);
       await this.#giveToken(device);
       node.start();
@@ -145,14 +143,17 @@ export class TenantRun {
   // Clients
 
   /** Returns what a device serves, or null if it refuses. */
-  async #read({ node, tenant, former }: Device, level = "none"): Promise<TenantState | null> {
+  async #read({ node, tenant }: Device, level = "none"): Promise<TenantState | null> {
     const reply = await this.#fleet.send(node, `/db/query?level=${level}`, [stateSql]);
     check(!textOf(reply).includes("no such table"), "an empty database is never served as the copy", node.name);
     if (!isSuccess(reply)) return null;
     const state = parseState(JSON.parse(textOf(reply)).results[0].values[0][0], node.name);
-    const served = [tenant, former].find((one) => one !== null && secretOf(one.owner) === state.secret);
-    check(served != null, "a device has nothing of another tenant", `${node.name} serves ${state.secret}`);
-    served?.seen(node.name, state.sales);
+    check(
+      secretOf(tenant.owner) === state.secret,
+      "a device has nothing of another tenant",
+      `${node.name} serves ${state.secret}`,
+    );
+    tenant.seen(node.name, state.sales);
     return state;
   }
 
@@ -400,18 +401,34 @@ export class TenantRun {
     await this.#reassign(device, successor);
   }
 
+  /** The device keeps its files and stops serving them, whatever interrupts it, until its operator has deleted its directory. */
   async #reassign(device: Device, tenant: Tenant): Promise<void> {
-    device.former = device.tenant;
-    device.tenant = tenant;
-    await this.#giveToken(device);
+    const { node } = device;
+    await this.#giveToken({ node, tenant });
     const read = async (): Promise<void> => {
       await this.#read(device);
       await this.#sim.sleep(50);
     };
     const interrupt = async (): Promise<void> => {
-      for (let left = this.#rng.below(3); left > 0; left--) await this.#interrupt(device.node, 100);
+      for (let left = this.#rng.below(3); left > 0; left--) await this.#interrupt(node, 100);
     };
     await this.#fleet.during(interrupt, [read]);
+    const isRefusing = async (): Promise<boolean> =>
+      textOf(await this.#fleet.send(node, "/db/query?level=none", [stateSql])).includes("for another database");
+    await this.#fleet.until("a device refuses a token for another database", isRefusing);
+    node.powerOff();
+    for (const { name } of this.#fleet.hubs) this.#fleet.network.block(node.name, name);
+    node.start();
+    await this.#fleet.until("a device refuses a token for another database", isRefusing);
+    node.powerOff();
+    this.#fleet.network.heal();
+    const isKept = [...filesIn(node.disk, node.dir)].some((path) => secretsIn(node.disk.bytes(path)).length > 0);
+    check(isKept, "a token never deletes a device's data", node.name);
+    this.#checkFiles(device);
+    node.wipe();
+    device.tenant = tenant;
+    await this.#giveToken(device);
+    node.start();
   }
 
   async #endureLiar(): Promise<void> {
@@ -461,7 +478,6 @@ export class TenantRun {
         "honest guests end up equal to the hub",
         async () => JSON.stringify(await this.#read(device)) === JSON.stringify(await atHub()),
       );
-      device.former = null;
       tenant.compare(await atHub());
       const integrity = await fleet.send(node, "/db/query?level=none", ["PRAGMA integrity_check"]);
       check(!isSuccess(integrity) || textOf(integrity).includes('"ok"'), "a copy is intact", textOf(integrity));

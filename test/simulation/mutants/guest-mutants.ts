@@ -79,7 +79,7 @@ export const guestMutants: readonly Mutant[] = [
   },
   {
     name: "guest-keeps-former-tenant",
-    about: "a device that gets a token for another database saves the former one as replaced.sqlite",
+    about: "a device that gets a token for another database follows it with the former one's data",
     file: "src/core/cluster/copy/copy-scope.ts",
     from: "granted !== null && granted === held.database",
     to: "granted !== null",

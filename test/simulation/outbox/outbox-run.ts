@@ -14,6 +14,7 @@ import { Embedded } from "../harness/embedded.ts";
 import type { SimulatedNode } from "../harness/simulated-node.ts";
 import type { Simulation } from "../harness/simulation.ts";
 import { Thread } from "../harness/thread.ts";
+import { textOf } from "../sql/cluster.ts";
 import { forgeMarks } from "./forged-marks.ts";
 import { Ledger, type SettledDevice, type Shop, shopSql } from "./ledger.ts";
 import { Till, type TillImage } from "./till.ts";
@@ -489,19 +490,17 @@ export class OutboxRun {
 
   /** The writes for a device's former database are held, and arrive when it gets such a token again. */
   async #reassign(): Promise<void> {
-    // A guest of all databases refuses a token for one.
     const till = this.#tills.find(({ only }) => only !== null);
     if (till === undefined) return;
     const { only } = till;
     await this.#addOffline();
     await this.#switchTo(till, this.#anyOf(this.#tenants.filter((shop) => shop !== only)));
     this.#fleet.network.heal();
-    await this.#fleet.reachLeader([till.node]);
-    await this.#addForAWhile();
-    await this.#audit();
+    const isRefusing = async (): Promise<boolean> =>
+      textOf(await this.#fleet.send(till.node, "/db/query?level=none", ["SELECT 1"])).includes("for another database");
+    await this.#fleet.until("a device refuses a token for another database", isRefusing);
     await this.#switchTo(till, only);
     await this.#audit();
-    await this.#abandonHeld();
   }
 
   // Checks

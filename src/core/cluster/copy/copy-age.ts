@@ -45,6 +45,13 @@ export class CopyAge {
     return Math.ceil(Math.max(clock.monotonicMs() - this.#current.monotonicMs, clock.nowMs() - this.#current.unixMs));
   }
 
+  /** Whether this node has ever had everything that its leader had committed. Unlike `ms`, it doesn't depend on a clock. */
+  get wasEverCurrent(): boolean {
+    return (
+      this.#owner.cluster.role === "leader" || this.#current !== null || (this.#saved?.currentAtMs ?? null) !== null
+    );
+  }
+
   recovered(mark: CommitMark | null): void {
     this.#saved = mark;
     const unixMs = mark?.currentAtMs ?? null;

@@ -14,7 +14,15 @@ import type { Identity } from "../identity/mod.ts";
 import type { FetchedSnapshot } from "../replication/mod.ts";
 import { CopyAge } from "./copy-age.ts";
 import type { CopyHost } from "./copy-host.ts";
-import { type CopyScope, decideScope, hasLeftovers, markReassigned, readScope, recordScope } from "./copy-scope.ts";
+import {
+  type CopyScope,
+  decideScope,
+  hasLeftovers,
+  isMarkedMisfit,
+  markMisfit,
+  readScope,
+  recordScope,
+} from "./copy-scope.ts";
 import {
   type CopyEvent,
   type CopyState,
@@ -28,7 +36,7 @@ import {
 } from "./copy-state.ts";
 import type { DamagePolicy } from "./damage-policy.ts";
 import { HistoryCheck } from "./history-check.ts";
-import { leaveMark, readMarks } from "./marks.ts";
+import { leaveMark } from "./marks.ts";
 import { notOpen, Replacement } from "./replacement.ts";
 import { isRecordedReplica, markDamaged, mayVote, ReplicaRecord, unlessFileError } from "./replica-record.ts";
 import { hasSurvivorCopy, saveDatabase } from "./saved-copies.ts";
@@ -43,8 +51,8 @@ export interface CopyKeeperOptions {
   /** Asks the engine to save a commit mark. `markSaved` must be called when it has. */
   saveMark(mark: CommitMark): void;
   download(from: NodeId, at: EntryId, signal: AbortSignal): Promise<Outcome<FetchedSnapshot>>;
-  /** Called once the next start is certain to discard the data of a survivor or a reassigned guest, or to adopt a replacement. */
-  restart(cause: "survivor" | "reassignment" | "replacement"): void;
+  /** Called once the next start is certain to discard the data of a survivor, or to adopt a replacement. */
+  restart(cause: "survivor" | "replacement"): void;
   fail(reason: string, isDamage?: true): void;
 }
 
@@ -59,7 +67,10 @@ const copyAgainAdvice = "This node needs no repair: it copies the database again
 const damagedCopyProblem =
   "this node's copy is damaged, so it serves only the intact pages, and copies the database again once it reaches its cluster";
 const lostCopyProblem = "this node's copy was damaged, so it serves nothing until it has copied the database again";
-const deletedCopyProblem = "this guest has no copy of its token's database, so it serves nothing until it has one";
+const misfitProblem = (dir: string): string =>
+  `this guest's token is for another database than the one in ${dir}, so it keeps that data but serves none of it. ` +
+  "Give it a token for the former database, or delete the directory. Before you delete it, get the pending writes with " +
+  `DELETE /outbox/held and GET /outbox, stop the guest, and save its copy with quolite check -salvage FILE ${dir}`;
 
 export class CopyKeeper {
   /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
@@ -75,8 +86,7 @@ export class CopyKeeper {
   /** Whether the node has had a copy before this run, as far as that is needed to tell an empty database from a missing one. */
   #hadCopy = false;
   #scope: CopyScope = { type: "all-databases" };
-  /** Whether a copy that this run lacks was deleted for another database's, and not damaged. */
-  #wasReassigned = false;
+  #isMisfit = false;
 
   constructor(host: CopyHost, options: CopyKeeperOptions) {
     const { node, cluster } = host;
@@ -94,23 +104,32 @@ export class CopyKeeper {
 
   get status(): CopyStatus {
     const { age } = this;
-    const problems = [this.#damageProblem, this.problem, this.#host.disk.problem];
+    const { misfit } = this;
+    const isNamed = misfit !== null && this.problem?.includes(misfit) === true;
+    const problems = [isNamed ? null : misfit, this.#damageProblem, this.problem, this.#host.disk.problem];
     const problem = problems.filter((one) => one !== null).join("; ") || null;
     return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
   }
 
   get #damageProblem(): string | null {
-    if (this.isLost) return this.#lossProblem;
+    if (this.isLost) return lostCopyProblem;
     return this.#state.type === "damaged" ? damagedCopyProblem : null;
   }
 
-  get #lossProblem(): string {
-    return this.#wasReassigned ? deletedCopyProblem : lostCopyProblem;
+  /** Why a guest serves none of its data, if its token is for another database. See `copy-scope.ts`. */
+  get misfit(): string | null {
+    return this.#isMisfit ? misfitProblem(this.#options.config.dataDir) : null;
   }
 
-  /** False while reads would show an empty database in place of the copy that this node has had. */
+  /** False while the node lacks the copy that it has had. It then refuses all requests. */
   get serves(): boolean {
     return this.#host.node.commitIndex > 0 || !this.#hadCopy;
+  }
+
+  /** Whether clients may read the copy. A new node that replays its leader's log begins with an empty database, so it has to catch up first. */
+  get isReadable(): boolean {
+    const { commitIndex, checkpointIndex } = this.#host.node;
+    return !this.#isMisfit && commitIndex > 0 && (checkpointIndex > 0 || this.age.wasEverCurrent);
   }
 
   /** Which databases the copy is of. It is known once the log is recovered. */
@@ -118,12 +137,7 @@ export class CopyKeeper {
     return this.#scope;
   }
 
-  /** Whether this run lacks a copy because of damage. */
-  get isLostToDamage(): boolean {
-    return this.isLost && !this.#wasReassigned;
-  }
-
-  /** Whether this run only fetches a database in place of a damaged or deleted one. */
+  /** Whether this run only fetches a database in place of a damaged one. */
   get isLost(): boolean {
     return standingOf(this.#state).type === "lost";
   }
@@ -147,14 +161,14 @@ export class CopyKeeper {
     const { ports, config, identity, log } = this.#options;
     const record = new ReplicaRecord(this.#host, ports.files, config, identity);
     this.#record = record;
-    const scope = config.hub === null ? null : readScope(ports.files, config.dataDir);
-    // A guest can be reassigned before its first commit mark, with which the record learns of its copy.
-    this.#hadCopy = record.hadCopy || scope !== null || (this.#host.node.commitIndex === 0 && !this.mayRestore);
-    this.#scope = scope ?? this.#scope;
+    this.#hadCopy = record.hadCopy || (this.#host.node.commitIndex === 0 && !this.mayRestore);
+    if (config.hub !== null) {
+      this.#scope = readScope(ports.files, config.dataDir) ?? this.#scope;
+      this.#isMisfit = isMarkedMisfit(ports.files, config.dataDir);
+    }
     if (!record.isCopyLost) return null;
     this.#state = { type: "lost" };
-    this.#wasReassigned = scope !== null && !readMarks(ports.files, config.dataDir).setAside;
-    log.log("store", this.#lossProblem);
+    log.log("store", lostCopyProblem);
     return record.clusterId;
   }
 
@@ -308,23 +322,17 @@ export class CopyKeeper {
   }
 
   #enterScope(granted: DatabaseIdentity | null): string | null {
-    const { ports, config, restart } = this.#options;
-    const { dataDir } = config;
-    const hasData = (): boolean => this.#hadCopy || this.#host.node.lastIndex > 0 || hasLeftovers(ports.files, dataDir);
-    switch (decideScope({ held: this.#scope, granted, hasData })) {
-      case "follow":
-        return null;
-      case "record":
-        recordScope(ports.files, dataDir, granted);
-        this.#scope = { type: "one-database", database: granted };
-        return null;
-      case "start-over":
-        markReassigned(ports.files, dataDir, granted);
-        restart("reassignment");
-        return "the token is for another database";
-      case "refuse":
-        return `the token is for one database, but ${dataDir} has data of others: give this guest a token without db, or let it empty its outbox, stop it and delete that directory`;
+    const { files } = this.#options.ports;
+    const { dataDir } = this.#options.config;
+    const hasData = (): boolean => this.#hadCopy || this.#host.node.lastIndex > 0 || hasLeftovers(files, dataDir);
+    const decision = decideScope({ held: this.#scope, granted, hasData });
+    if (decision === "record" && granted !== null) {
+      recordScope(files, dataDir, granted);
+      this.#scope = { type: "one-database", database: granted };
     }
+    this.#isMisfit = decision === "refuse";
+    markMisfit(files, dataDir, this.#isMisfit);
+    return this.misfit;
   }
 
   // A node that never votes
@@ -365,7 +373,7 @@ export class CopyKeeper {
   #refusalToReplace(): string | null {
     const { startedMonotonicMs, damagePolicy } = this.#options;
     const waitMs = startedMonotonicMs + damagePolicy.copyPauseMs - this.#host.nowMs();
-    if (this.isLostToDamage && waitMs > 0)
+    if (this.isLost && waitMs > 0)
       return `this node's disk keeps damaging its data, so it waits another ${Math.ceil(waitMs / 1000)} s. Replace the disk`;
     return this.#mayVote ? "a voter never drops its data" : null;
   }

@@ -5,13 +5,13 @@
  * tells which, and is written before the first page of a single database arrives. The hub names the token's database when it admits the
  * guest, and the guest neither copies nor sends anything until the two agree.
  *
- * If a guest of one database is given another, it deletes all that it has and starts over, because the device may be changing hands. A
- * directory with all databases is never deleted: it may be a fleet's last copy, and one wrong token must not destroy that.
+ * A token never deletes data, because the directory may have the only copy of some writes. With a token for other data, the guest keeps
+ * what it has but serves none of it, because the device may have changed hands. The mark `raft/misfit` makes that last through restarts
+ * without a hub, until a hub admits the guest for its own data again.
  */
 import { type DatabaseIdentity, databaseIdentity, dataPaths } from "../../base/mod.ts";
 import { type Files, readText, replaceText } from "../../ports/mod.ts";
-import { deleteData, listSavedCopies } from "../../storage/work/mod.ts";
-import { markPaths } from "./marks.ts";
+import { listSavedCopies } from "../../storage/work/mod.ts";
 
 export type CopyScope =
   | { readonly type: "all-databases" }
@@ -26,10 +26,10 @@ export interface ScopeFacts {
   hasData(): boolean;
 }
 
-export type ScopeDecision = "follow" | "record" | "start-over" | "refuse";
+export type ScopeDecision = "follow" | "record" | "refuse";
 
 export function decideScope({ held, granted, hasData }: ScopeFacts): ScopeDecision {
-  if (held.type === "one-database") return granted !== null && granted === held.database ? "follow" : "start-over";
+  if (held.type === "one-database") return granted !== null && granted === held.database ? "follow" : "refuse";
   if (granted === null) return "follow";
   return hasData() ? "refuse" : "record";
 }
@@ -39,9 +39,10 @@ export const isSameScope = (one: CopyScope, other: CopyScope): boolean =>
     ? one.database === other.database
     : one.type === other.type;
 
+/** Only 0.8.0 has written this, when it moved a guest from one database to all. */
 const allText = "all";
 const recordOf = (dir: string): string => `${dir}/raft/scope`;
-const textOf = (database: DatabaseIdentity | null): string => `${database ?? allText}\n`;
+const misfitMarkOf = (dir: string): string => `${dir}/raft/misfit`;
 
 /** Returns null if the directory has never been bound to one database. Throws FileError. */
 export function readScope(files: Files, dir: string): CopyScope | null {
@@ -52,25 +53,25 @@ export function readScope(files: Files, dir: string): CopyScope | null {
 }
 
 /** Throws FileError. */
-export function recordScope(files: Files, dir: string, database: DatabaseIdentity | null): void {
-  replaceText(files, recordOf(dir), textOf(database), "synced");
+export function recordScope(files: Files, dir: string, database: DatabaseIdentity): void {
+  replaceText(files, recordOf(dir), `${database}\n`, "synced");
 }
 
-/** Makes the next start delete all data. The mark then becomes the record. Throws FileError. */
-export function markReassigned(files: Files, dir: string, database: DatabaseIdentity | null): void {
-  replaceText(files, markPaths.reassigned(dir), textOf(database), "synced");
+/** Returns whether the last hub that admitted the guest named other data than it has. Throws FileError. */
+export const isMarkedMisfit = (files: Files, dir: string): boolean => files.exists(misfitMarkOf(dir));
+
+/** Throws FileError. */
+export function markMisfit(files: Files, dir: string, isMisfit: boolean): void {
+  if (isMisfit === isMarkedMisfit(files, dir)) return;
+  if (isMisfit) replaceText(files, misfitMarkOf(dir), "", "synced");
+  else {
+    files.remove(misfitMarkOf(dir));
+    files.syncDir(`${dir}/raft`);
+  }
 }
 
 /** Returns whether a directory without a copy has pages all the same: saved copies, or the beginning of a download. Throws FileError. */
 export function hasLeftovers(files: Files, dir: string): boolean {
   const hasPages = (name: string): boolean => name === dataPaths.fetchFile || dataPaths.kindOf("", name) === "image";
   return files.list(dir).some(hasPages) || listSavedCopies(files, dir).length > 0;
-}
-
-/** Acts on the mark `reassigned`. The outbox stays, because the hub may not have its writes yet. Throws FileError. */
-export function deleteFormerDatabase(files: Files, dir: string): void {
-  deleteData(files, dir);
-  for (const { name } of listSavedCopies(files, dir)) deleteData(files, `${dir}/${name}`);
-  files.rename(markPaths.reassigned(dir), recordOf(dir));
-  files.syncDir(`${dir}/raft`);
 }

@@ -19,7 +19,6 @@
  *     following ─> damaged ─> restart without data, as `lost`, once a leader is heard
  *                          lost ─> downloading ─> switching ─> restart with the new database
  *
- * A guest whose token is for another database than before restarts without data too, and is then `lost` (`copy-scope.ts`).
  * A failed download or switch returns to the state before it, and a contradicted node that gets a vote follows again.
  * A guest can also go from `following` to `downloading`, because its hub tells it that their histories differ.
  */
@@ -37,7 +36,7 @@ export type Standing =
   | { readonly type: "contradicted" }
   /** A page is corrupt. Every page is verified when it is read, so the others are served while no leader could replace the copy. */
   | { readonly type: "damaged"; readonly reason: string }
-  /** It was damaged or deleted, and nothing is left to serve. Replaying the leader's log would show old states, so it needs a whole new copy. */
+  /** It was damaged, and nothing is left to serve. Replaying the leader's log would show old states, so it needs a whole new copy. */
   | { readonly type: "lost" };
 
 /** A replacement in progress. If it fails, the node returns to `standing`. */

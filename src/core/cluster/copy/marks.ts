@@ -12,8 +12,6 @@ export const markPaths = {
   damaged: (dir: string): string => `${dir}/raft/damaged`,
   /** The damaged data is set aside, and the node has no new copy yet. */
   setAside: dataPaths.setAsideMark,
-  /** A guest's token is for another database, so nothing of the former one may stay. */
-  reassigned: (dir: string): string => `${dir}/raft/reassigned`,
   /** A database of another history is ready. The engine writes this mark, and adopts that database when it opens the directory. */
   replacement: (dir: string): string => `${dir}/${dataPaths.replacementFile}`,
 } as const;
@@ -26,7 +24,6 @@ export function readMarks(files: Files, dir: string): Marks {
     superseded: files.exists(markPaths.superseded(dir)),
     damaged: files.exists(markPaths.damaged(dir)),
     setAside: files.exists(markPaths.setAside(dir)),
-    reassigned: files.exists(markPaths.reassigned(dir)),
     replacement: files.exists(markPaths.replacement(dir)),
   };
 }

@@ -18,7 +18,6 @@ import {
   openIdentity,
   readIdentity,
 } from "../identity/mod.ts";
-import { deleteFormerDatabase } from "./copy-scope.ts";
 import { type Marks, markPaths, readMarks } from "./marks.ts";
 import { isRecordedReplica, readRecord, unlessFileError } from "./replica-record.ts";
 
@@ -61,8 +60,6 @@ function outdatedPart(marks: Marks): OutdatedPart {
 export function prepareCopy(ports: IdentityPorts, config: Config): Outcome<Identity> {
   const { files } = ports;
   const { dataDir: dir } = config;
-  // This comes first, because it takes along the data that the other marks are about.
-  if (readMarks(files, dir).reassigned) deleteFormerDatabase(files, dir);
   const wantsVote = (): boolean => config.voter || isForcedToVote(files, config);
   const plan = planStart({ marks: readMarks(files, dir), wantsVote });
   if (plan.type === "refuse") return failed(voteRefusal(dir, plan.salvageFrom));

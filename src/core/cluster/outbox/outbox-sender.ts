@@ -21,6 +21,8 @@ export interface OutboxLink {
   route(): HubRoute | null;
   /** Why the guest gets no updates, or null. */
   problem(): string | null;
+  /** Whether the guest stays away from its hub because its token is for another database. All writes are held then. */
+  isMisfit(): boolean;
   /** Returns the target with the name that its database has now. */
   locate(target: OutboxTarget): Promise<OutboxTarget>;
 }
@@ -100,10 +102,11 @@ export class OutboxSender {
 
   /** Turns the writes of all held lanes into rejected ones. Returns their number. */
   rejectHeld(): Promise<number> {
-    const { keeper } = this.#options;
+    const { keeper, link } = this.#options;
+    const isHeld = (lane: string): boolean => link.isMisfit() || this.#lanes.get(lane)?.state.isHeld === true;
     return this.#turns.run(async () => {
       const held = await keeper.run((store) =>
-        [...store.lanes].flatMap(([name, files]) => (this.#lanes.get(name)?.state.isHeld ? files : [])),
+        [...store.lanes].flatMap(([name, files]) => (isHeld(name) ? files : [])),
       );
       let count = 0;
       for (const { source } of held) count += await keeper.run((store) => rejectAll(store, source));

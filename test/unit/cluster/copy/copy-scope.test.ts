@@ -3,9 +3,9 @@ import { databaseIdentity } from "../../../../src/core/base/mod.ts";
 import {
   type CopyScope,
   decideScope,
-  deleteFormerDatabase,
   hasLeftovers,
-  markReassigned,
+  isMarkedMisfit,
+  markMisfit,
   readScope,
   recordScope,
   type ScopeDecision,
@@ -21,11 +21,11 @@ test.each<[string, CopyScope, number | null, boolean, ScopeDecision]>([
   ["one database, in a new directory", all, 7, false, "record"],
   ["one database, in a directory with all", all, 7, true, "refuse"],
   ["the same database", one(7), 7, true, "follow"],
-  ["another database", one(7), 8, true, "start-over"],
-  ["another database, before the first copy is complete", one(7), 8, false, "start-over"],
-  ["all databases, in a directory with one", one(7), null, true, "start-over"],
-  ["one database, with a damaged record", unknown, 7, true, "start-over"],
-  ["all databases, with a damaged record", unknown, null, true, "start-over"],
+  ["another database", one(7), 8, true, "refuse"],
+  ["another database, before the first copy is complete", one(7), 8, false, "refuse"],
+  ["all databases, in a directory with one", one(7), null, true, "refuse"],
+  ["one database, with a damaged record", unknown, 7, true, "refuse"],
+  ["all databases, with a damaged record", unknown, null, true, "refuse"],
 ])("a token for %s", (_, held, identity, hasData, expected) => {
   const granted = identity === null ? null : databaseIdentity(identity);
   expect(decideScope({ held, granted, hasData: () => hasData })).toBe(expected);
@@ -68,13 +68,10 @@ test.each([
   expect(hasLeftovers(directoryWith(name), "data")).toBe(expected);
 });
 
-test("a reassigned guest deletes every file with pages, and keeps its outbox and the operator's files", () => {
-  const names = ["db.sqlite", "replaced.sqlite", "replaced-1.sqlite", "replaced.new", "fetch.tmp", "image-2.patch"];
-  const paths = [...names, "log/1.log", "log/spare-2", "damaged/db.sqlite", "damaged/log/1.log", "damaged-1/db.sqlite"];
-  const kept = ["till.token", "outbox/1.log"];
-  const files = directoryWith(...paths, ...kept);
-  markReassigned(files, "data", null);
-  deleteFormerDatabase(files, "data");
-  expect([...paths, ...kept, "raft/reassigned"].filter((path) => files.exists(`data/${path}`))).toEqual(kept);
-  expect(readScope(files, "data")).toEqual(all);
+test("the mark of a misfit can be set and removed repeatedly", () => {
+  const files = directoryWith();
+  for (const isMisfit of [false, true, true, false]) {
+    markMisfit(files, "data", isMisfit);
+    expect(isMarkedMisfit(files, "data")).toBe(isMisfit);
+  }
 });

@@ -32,7 +32,7 @@ function replicaDisk(commitIndex = 5): FaultyFiles {
   return files;
 }
 
-const noMarks = { superseded: false, damaged: false, setAside: false, reassigned: false, replacement: false };
+const noMarks = { superseded: false, damaged: false, setAside: false, replacement: false };
 const plain = { type: "start", damagedData: "none", discardsSuperseded: false, outdated: "none" };
 
 test.for([

@@ -56,7 +56,12 @@ class Device {
       files: new AsyncFiles((call) => (this.isDiskHung ? new Promise(() => {}) : run(call))),
       ports: { clock: time, timers: time, entropy: new Rng(1, "outbox"), compression },
       hasher,
-      link: { route: () => (this.#hub === null ? null : route), problem: () => null, locate: async (one) => one },
+      link: {
+        route: () => (this.#hub === null ? null : route),
+        problem: () => null,
+        isMisfit: () => false,
+        locate: async (one) => one,
+      },
       log: { log: () => {} } as unknown as OutboxOptions["log"],
       stopping: stop.signal,
       targetOf: async () => ({ ok: true, value: { type: "default" } }),
