@@ -71,6 +71,18 @@ describe("a cluster with credentials", () => {
     await expectMembers(first, ["n1", "n2", "n3", "n6?"]);
   });
 
+  test("a user who may only add read replicas can't replace a stopped voter", async () => {
+    const [first, third] = [nodeOf(1), nodeOf(3)];
+    await third.stop();
+    const flags = ["-join", first.raftAddress, "-join-attempts", "1", "-raft-non-voter", "-node-id", third.id];
+    const { output } = await refusedStart(await add(anyRuntime, "replica"), flags);
+    expect(output).toContain(
+      `node n3 at ${third.raftAddress} is a voter, and replacing or moving it needs the permission join`,
+    );
+    await third.start();
+    await expectMembers(first, ["n1", "n2", "n3", "n6?"]);
+  });
+
   test("the leader authorizes a forwarded request with the client's own credentials", async () => {
     const requests: readonly (readonly [method: string, path: string, body: string, refusal: string])[] = [
       ["POST", "/db/execute", '["CREATE TABLE IF NOT EXISTS foo(a)"]', "remote Execute not authorized\n"],

@@ -38,6 +38,20 @@ export function mayFollow(configuration: Configuration, self: NodeId, joiner: Me
   return voters.length === 2 && voters.includes(self) && known.voter && known.id !== self;
 }
 
+/**
+ * Returns why a caller who may only add read replicas must not make this join, or null. A voter may come back unchanged, but any other
+ * join with its ID or address would remove it or take over its vote.
+ */
+export function readOnlyJoinError({ members }: Configuration, joiner: Member): string | null {
+  const isUnchanged = ({ id, address, dataDirId }: Member): boolean =>
+    id === joiner.id && address === joiner.address && dataDirId === joiner.dataDirId;
+  const voter = members.find(
+    (member) => member.voter && (member.id === joiner.id || member.address === joiner.address) && !isUnchanged(member),
+  );
+  if (voter === undefined) return null;
+  return `node ${voter.id} at ${voter.address} is a voter, and replacing or moving it needs the permission join: choose another -node-id and -raft-addr`;
+}
+
 export const voterIsOutbound = (id: NodeId): string =>
   `node ${id} is a voter, which can't use -raft-outbound-only: remove it from the cluster, and let it join again as a read replica`;
 

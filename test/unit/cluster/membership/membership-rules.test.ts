@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { createHasher, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { foundedClusterId } from "../../../../src/core/cluster/identity/identity.ts";
 import { Founders } from "../../../../src/core/cluster/membership/formation.ts";
-import { decideJoin, mayFollow } from "../../../../src/core/cluster/membership/join-decision.ts";
+import { decideJoin, mayFollow, readOnlyJoinError } from "../../../../src/core/cluster/membership/join-decision.ts";
 import { findSilentMember } from "../../../../src/core/cluster/membership/reaper.ts";
 import type { Member, RaftStatus } from "../../../../src/core/consensus/raft/mod.ts";
 
@@ -13,6 +13,21 @@ function member(text: string): Member {
 }
 
 const configurationOf = (text: string) => ({ members: text.split(" ").map(member) });
+
+test.each([
+  ["a new replica", "r2", "new", null],
+  ["a replica that has lost its disk", "r1", "new", null],
+  ["a replica at the address of another", "r2@r1:4002", "new", null],
+  ["a voter that returns unchanged", "n2", "own", null],
+  ["an empty node with a voter's ID", "n2@b:1", "new", "n2"],
+  ["an empty node at a voter's address", "r2@n2:4002", "new", "n2"],
+  ["a voter at a new address", "n2@b:1", "own", "n2"],
+  ["a node with the ID of a voter whose data directory is unknown", "n3", "new", "n3"],
+])("the permission join-read-only and %s", (_, joiner, dataDirId, protectedVoter) => {
+  const members = [member("n1"), { ...member("n2"), dataDirId: "own" }, member("n3"), member("r1")];
+  const error = readOnlyJoinError({ members }, { ...member(joiner), voter: false, dataDirId });
+  expect(error?.match(/^node (\w+) .* needs the permission join/)?.[1] ?? error).toBe(protectedVoter);
+});
 
 describe("a join request", () => {
   const nobody = { found: null, isRunning: false };
