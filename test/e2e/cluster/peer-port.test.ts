@@ -4,6 +4,7 @@ import { createHasher, nodeId } from "../../../src/core/base/mod.ts";
 import { wireVersion } from "../../../src/core/peers/wire/hello.ts";
 import {
   encodeHello,
+  encodeHelloPayload,
   FrameReader,
   FrameWriter,
   frameBytesMax,
@@ -18,7 +19,7 @@ import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const hasher = await createHasher();
 
-const frameOf = (head: HeadValue, tail = new Uint8Array(0)): Uint8Array => {
+const frameOf = (head: HeadValue, tail: Uint8Array = new Uint8Array(0)): Uint8Array => {
   const writer = new FrameWriter(hasher);
   writer.write(head, tail);
   return Buffer.concat(writer.take());
@@ -33,6 +34,7 @@ const helloOf = (rest: Partial<Hello> = {}): Uint8Array =>
       to: null,
       ...rest,
     }),
+    encodeHelloPayload(),
   );
 
 interface Heard {

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/mod.ts";
 import { isOtherDataDir, type Message } from "../../consensus/raft/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
-import type { CallName, NodeAddress } from "../wire/mod.ts";
+import type { CallName, DiallerRole, NodeAddress } from "../wire/mod.ts";
 import type { IncomingCall, OutgoingReply } from "./call-types.ts";
 import { acceptHandshake, type LocalNode, type Peer } from "./handshake.ts";
 import { InboundConnection } from "./inbound-connection.ts";
@@ -19,6 +19,7 @@ const silenceMs = 10_000;
 export interface MembershipClaim {
   readonly clusterId: string;
   readonly by: NodeAddress;
+  readonly role: DiallerRole;
 }
 
 interface InboundHandler {
@@ -27,6 +28,8 @@ interface InboundHandler {
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
   /** A peer has opened a link for its Raft messages. */
   linked(from: NodeAddress): void;
+  claimed(claim: MembershipClaim): void;
+  isTooOld(address: string): Promise<boolean>;
   log(text: string): void;
 }
 
@@ -84,8 +87,13 @@ export class InboundConnections {
       log: (text) => this.#handler.log(text),
       ended: (one, ending) => this.#ended(one, ending),
     });
-    const handshake = acceptHandshake(self, ({ lane, clusterId, from, to }) => {
-      if (lane === "raft" && clusterId !== null && to?.id === self.id) this.#claim = { clusterId, by: from };
+    const handshake = acceptHandshake(self, {
+      heard: ({ lane, clusterId, from, to }, role) => {
+        if (lane !== "raft" || clusterId === null || to?.id !== self.id) return;
+        this.#claim = { clusterId, by: from, role };
+        this.#handler.claimed(this.#claim);
+      },
+      isTooOld: (address) => this.#handler.isTooOld(address),
     });
     const connection = new PeerConnection(this.#ports, handshake, silenceMs, inbound);
     inbound.attach(connection);

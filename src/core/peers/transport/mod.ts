@@ -12,6 +12,7 @@ export { GuestConnection, type GuestPorts } from "./guest-connection.ts";
 export type { ConnectionFault } from "./handshake.ts";
 export { otherDataDirText } from "./handshake.ts";
 export { HubConnection } from "./hub-connection.ts";
+export type { MembershipClaim } from "./inbound-connections.ts";
 export { jsonBody, readJsonBody } from "./json-body.ts";
 export { isForMembers, membershipProof, provesMembership } from "./membership-proof.ts";
 export { NoNetwork } from "./no-network.ts";
