@@ -14,6 +14,7 @@ import { WebhookReceiver } from "./checks/webhook-receiver.ts";
 import { Disasters } from "./disasters.ts";
 import { EdgeRun } from "./edge/edge-run.ts";
 import type { Faults } from "./faults.ts";
+import { FirstNode } from "./first-node.ts";
 import { fillLeader } from "./full-leader.ts";
 import { GuestRun } from "./guests/guest-run.ts";
 import { TenantRun } from "./guests/tenant-run.ts";
@@ -373,6 +374,15 @@ class Run {
     await this.#replica?.judge(this.#sim, this.#options, suspensions);
   }
 
+  /** Begins a new cluster, which a backup replica of the old one would prevent. */
+  async #loseFirstDisk(): Promise<void> {
+    const [first, second, third] = this.#machines;
+    if (this.#options.isShipping || first === undefined || second === undefined || third === undefined) return;
+    if (!this.#sim.rng("first disk").chance(0.5)) return;
+    for (const { node } of this.#machines) if (node.isUp) node.kill();
+    await new FirstNode(this.#sim).run(first, second, third);
+  }
+
   async #sufferDisasters(): Promise<void> {
     watchServers(null);
     this.#store.hook = () => undefined;
@@ -386,6 +396,7 @@ class Run {
     const disasters = new Disasters({ ...parts, inspector: this.#inspector });
     await this.#do("the disasters are over", disastersMsMax, null, async () => {
       await disasters.run(this.#overrides.disasters);
+      await this.#loseFirstDisk();
       return true;
     });
   }

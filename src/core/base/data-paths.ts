@@ -120,6 +120,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [/^(?:node|replica|recovery|abilities|peers)\.json$/, "identity"],
     ["peers.info", "identity"],
     ["secured", "identity"],
+    ["second-cluster", "identity"],
     ["scope", "identity"],
     [/^[a-z-]+\.conflict$/, "identity"],
   ],

@@ -4,6 +4,7 @@ import { foreignDirError, type Identity } from "../cluster/identity/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, lockDataDir, type RuntimePorts } from "../ports/mod.ts";
 import { dirError, lockError } from "./error-hints.ts";
+import { secondClusterError } from "./second-cluster.ts";
 
 /** Warn if the clock is this far behind the directory's last use. The margin allows for rounded file times. */
 const behindMsMin = 60_000;
@@ -29,7 +30,8 @@ export async function openDataDir(
     return failed(`failed to open store: ${reason}`);
   };
   try {
-    const fault = fileNameError(dataDir, system.os) ?? foreignDirError(files, dataDir);
+    const fault =
+      fileNameError(dataDir, system.os) ?? foreignDirError(files, dataDir) ?? secondClusterError(files, config);
     if (fault !== null) return refuse(fault);
     const lock = await lockDataDir(files, system, dataDir);
     if (!lock.ok) return refuse(`${dataDir}: ${lockError(lock.error)}`);

@@ -3,12 +3,15 @@ import { apiUrlOf } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Process } from "../ports/mod.ts";
 import type { Built, Listening, NodeBase } from "./node-stages.ts";
+import { stopIfSecondCluster } from "./second-cluster.ts";
 
 /** Starts the work that needs a cluster: the restore, backups, the webhook and upkeep. Returns null if the node has begun to end. */
 export async function serve(base: NodeBase, { clients }: Listening, built: Built): Promise<Outcome<null> | null> {
   const { life } = base;
   const { host, services } = built;
   const { process: system } = base.ports;
+  stopIfSecondCluster(base, built);
+  if (!life.isRunning()) return null;
   await base.backups.start(host, services.local, base.service, AbortSignal.any([life.stopping, life.closing]));
   await base.webhook.start(services);
   if (!life.isRunning()) return null;

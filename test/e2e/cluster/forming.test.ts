@@ -25,6 +25,25 @@ const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 
 describe("forming a cluster", () => {
+  test("a first node that has lost its disk stops instead of serving a second cluster, until it is told to join", async () => {
+    const cluster = await startCluster();
+    const [first, second] = [cluster.node(1), cluster.node(2)];
+    await write(first, table, insert);
+    await first.kill();
+    first.wipe();
+    await eventually(() => numberOf(second, "SELECT count(*) FROM foo"));
+    const stopped = await refusedStart(first, []);
+    const restarted = await refusedStart(first, []);
+    for (const { code, output } of [stopped, restarted]) {
+      expect(output).toMatch(/knows it as a member of an existing one, .* start with -join localhost:\d+\./);
+      expect(code).toBe(1);
+    }
+    expect(restarted.output).not.toContain("leads in term");
+    first.wipe();
+    await first.start(["-join", second.raftAddress]);
+    expect(await numberOf(first, "SELECT count(*) FROM foo", "?level=linearizable")).toBe(1);
+  });
+
   test("one node bootstraps a cluster, two join it, and every node serves requests", async () => {
     const cluster = await startCluster();
     const { nodes } = cluster;

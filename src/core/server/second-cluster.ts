@@ -1,0 +1,65 @@
+/**
+ * Stops a node that has created a second cluster by mistake. A cluster's first node has no `-join`, so if it loses its disk, it starts
+ * like any new single node, and would serve an empty database beside the real one. The other members keep calling it by its ID, which gives
+ * the mistake away within a second. The node then stops, and leaves a mark so that its supervisor can't start it again.
+ *
+ * Only the run that has created the cluster does this, so no caller can stop an established node, nor one recovered with `peers.json`.
+ */
+import type { Config } from "../config/mod.ts";
+import type { MembershipClaim } from "../peers/transport/mod.ts";
+import { FileError, type Files, readText, replaceText } from "../ports/mod.ts";
+import type { Built, NodeBase } from "./node-stages.ts";
+
+/** The cluster that this run has created. */
+interface NewCluster {
+  readonly id: string | null;
+  readonly memberCount: number;
+  /** Whether it began with a backup. */
+  readonly isRestored: boolean;
+}
+
+/** Returns whether a call for this node shows that it should be in the caller's cluster. */
+export function isSecondCluster(own: NewCluster, { clusterId, role }: Omit<MembershipClaim, "by">): boolean {
+  if (clusterId === own.id || own.memberCount > 1) return false;
+  switch (role) {
+    case "leader":
+      return true;
+    case "candidate":
+      // A voter without a quorum has data that an empty node lacks, but a restore is meant to replace such a cluster.
+      return !own.isRestored;
+    case "other":
+      // Read replicas outlive their voters, and can't always be stopped.
+      return false;
+  }
+}
+
+const markOf = ({ dataDir }: Config): string => `${dataDir}/raft/second-cluster`;
+
+/** `caller` is the Raft address of a member of the real cluster. */
+const refusalOf = (config: Config, caller: string): string =>
+  `this node has created a new cluster, but the node at ${caller} knows it as a member of an existing one, so it has probably lost its data. ` +
+  `To rejoin, move ${config.dataDir} aside and start with -join ${caller}. ` +
+  `To keep the new cluster, stop the old one's nodes or choose another -raft-addr, and delete ${markOf(config)}`;
+
+/** Returns why a data directory must not be served, or null. */
+export function secondClusterError(files: Files, config: Config): string | null {
+  const caller = readText(files, markOf(config));
+  return caller === null ? null : refusalOf(config, caller);
+}
+
+/** Call it before the initial restore. */
+export function stopIfSecondCluster({ ports, config, backups, life, say }: NodeBase, { host, services }: Built): void {
+  if (!services.formation.hasFounded) return;
+  const isRestored = backups.isRestoring;
+  host.network.watchClaims((claim) => {
+    const own = { id: host.clusterId, memberCount: host.cluster.configuration.members.length, isRestored };
+    if (!life.isRunning() || !isSecondCluster(own, claim)) return;
+    try {
+      replaceText(ports.files, markOf(config), claim.by.address, "synced");
+    } catch (error) {
+      if (!(error instanceof FileError)) throw error;
+      say(`failed to record that this node must not start again: ${error.message}`);
+    }
+    life.fail({ type: "cluster", message: refusalOf(config, claim.by.address) });
+  });
+}
