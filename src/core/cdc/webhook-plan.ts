@@ -1,4 +1,4 @@
-import { done, failed, isJsonObject, type JsonObject, messageOf, type Outcome } from "../base/mod.ts";
+import { done, failed, isJsonObject, type JsonObject, messageOf, type Outcome, resembledKey } from "../base/mod.ts";
 import { anyValue, durationMs, flag, integer, mismatch, parseConfig, parseObject, string } from "../base/schema/mod.ts";
 import type { ClientTls, TransferTimeout } from "../ports/mod.ts";
 
@@ -33,7 +33,7 @@ export type WebhookEndpoint =
   | { readonly type: "stdout"; readonly name: "stdout" }
   | {
       readonly type: "http";
-      /** The URL without its password. */
+      /** The scheme and the host, because any other part of the URL may be a secret. */
       readonly name: string;
       readonly url: string;
       readonly authorization: string | null;
@@ -46,7 +46,7 @@ interface PlanSources {
   read(path: string): Outcome<string>;
   /** Returns the header for a name and a password. */
   basicHeader(username: string, password: string): string;
-  /** Called with each unknown key, which may be a misspelling. */
+  /** Called with each unknown key that can't be meant as a restriction, such as a comment. */
   ignored(member: string): void;
 }
 
@@ -94,9 +94,22 @@ export function parseWebhookPlan(value: string, sources: PlanSources): Outcome<W
 const positiveOr = (value: number | undefined, fallback: number): number =>
   value !== undefined && value > 0 ? value : fallback;
 
+const restrictionWords =
+  /table|filter|column|row|only|database|^dbs?$|namespace|includ|exclud|allow|deny|ignor|skip|where/;
+
+const mayBeRestriction = (key: string): boolean =>
+  restrictionWords.test(key) || resembledKey(key, ["table_filter", "row_ids_only", "tables", "filter"]) !== null;
+
 function planOf(file: JsonObject, sources: PlanSources): Outcome<WebhookPlan> {
-  const parsed = parseObject(planFields, file, sources.ignored);
+  const unknownKeys: string[] = [];
+  const parsed = parseObject(planFields, file, (key) => unknownKeys.push(key));
   if (!parsed.ok) return parsed;
+  const restriction = unknownKeys.find(mayBeRestriction);
+  if (restriction !== undefined)
+    return failed(
+      `unknown member ${JSON.stringify(restriction)}, so the receiver would get all tables and values: limit them with "table_filter", a regular expression, and "row_ids_only", or remove it`,
+    );
+  for (const key of unknownKeys) sources.ignored(key);
   const fields = parsed.value;
   const tables = tablesOf(fields.table_filter);
   if (!tables.ok) return tables;
@@ -152,12 +165,12 @@ function endpointOf(text: string, tls: unknown, sources: PlanSources): Outcome<W
   const authorization =
     username === "" && password === "" ? null : sources.basicHeader(decoded(username), decoded(password));
   url.hash = "";
-  url.password = password === "" ? "" : "xxxxx";
-  const name = url.href;
   url.username = "";
   url.password = "";
   const settings = tlsOf(tls, sources);
-  return settings.ok ? done({ type: "http", name, url: url.href, authorization, tls: settings.value }) : settings;
+  return settings.ok
+    ? done({ type: "http", name: url.origin, url: url.href, authorization, tls: settings.value })
+    : settings;
 }
 
 /** Decodes a URL's percent escapes, leaving invalid ones unchanged. */

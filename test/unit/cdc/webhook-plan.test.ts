@@ -24,7 +24,7 @@ describe("-cdc-config", () => {
   test("-cdc-config accepts a file in rqlite's format", () => {
     expect(planOf("cdc.json")).toEqual({
       endpoint: {
-        ...{ type: "http", name: "https://hooks.local/cdc", url: "https://hooks.local/cdc", authorization: null },
+        ...{ type: "http", name: "https://hooks.local", url: "https://hooks.local/cdc", authorization: null },
         tls: { cert: null, key: null, authorities: "an authority", trustsAnyServer: false, serverName: "hooks" },
       },
       serviceId: "orders-eu",
@@ -45,18 +45,35 @@ describe("-cdc-config", () => {
 
   test("-cdc-config reports unknown keys", () => {
     const ignored: string[] = [];
-    const value = `{"endpoint": "stdout", "tabel_filter": "^items$", "tls": {"Server": "a", "key_file": ""}, "service_id": "a"}`;
+    const value = `{"endpoint": "stdout", "comment": "for the warehouse", "tls": {"Server": "a", "key_file": ""}, "service_id": "a"}`;
     expect(parse(value, (member) => ignored.push(member)).ok).toBe(true);
-    expect(ignored.sort()).toEqual(["tabel_filter"]);
+    expect(ignored.sort()).toEqual(["comment"]);
     ignored.length = 0;
     parse(value.replace("stdout", "http://hooks.local"), (member) => ignored.push(member));
-    expect(ignored.sort()).toEqual(["tabel_filter", "tls.server"]);
+    expect(ignored.sort()).toEqual(["comment", "tls.server"]);
   });
 
-  test("-cdc-config accepts a bare endpoint, and masks its password in the display name", () => {
+  test.each([
+    "tables",
+    "tabel_filter",
+    "tableFilter",
+    "tabl_filtr",
+    "filter",
+    "rowids_only",
+    "exclude",
+    "db",
+    "Columns",
+  ])("-cdc-config refuses the unknown key %s, which may be meant to limit what is sent", (key) => {
+    expect(parse(JSON.stringify({ endpoint: "stdout", [key]: "items" }))).toEqual({
+      ok: false,
+      error: expect.stringMatching(new RegExp(`^unknown member "${key}", .* "table_filter"`, "i")),
+    });
+  });
+
+  test("-cdc-config accepts a bare endpoint, and shows only its scheme and host", () => {
     expect(planOf("stdout").endpoint).toEqual({ type: "stdout", name: "stdout" });
     expect(planOf("http://bob:a%3Ab%ff@hooks.local:8080/x?y=1").endpoint).toEqual({
-      ...{ type: "http", name: "http://bob:xxxxx@hooks.local:8080/x?y=1", url: "http://hooks.local:8080/x?y=1" },
+      ...{ type: "http", name: "http://hooks.local:8080", url: "http://hooks.local:8080/x?y=1" },
       ...{ authorization: "bob/a:b%ff", tls: null },
     });
   });

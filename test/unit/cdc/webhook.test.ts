@@ -156,7 +156,7 @@ describe("the webhook", () => {
     ]);
     expect(webhook.status).toEqual({
       ...{ fifo: { has_next: false, length: 0 }, highwater_mark: 3, is_leader: true, node_id: "n1" },
-      ...{ service_id: "eu", sink: "http://hooks.local/" },
+      ...{ service_id: "eu", sink: "http://hooks.local" },
     });
     expect(cluster.counters).toMatchObject({ batcher_writes: 1, num_events_tx_ok: 2, retries: 0 });
   });
@@ -215,8 +215,8 @@ describe("webhook delivery failures", () => {
     await pass(10_000);
     expect(cluster.indexes.at(-1)).toEqual([3]);
     expect(cluster.logged.slice(1)).toEqual([
-      `failed to send changes to http://hooks.local/: ${reason}`,
-      "http://hooks.local/ confirms changes again",
+      `failed to send changes to http://hooks.local: ${reason}`,
+      "http://hooks.local confirms changes again",
     ]);
   });
 
