@@ -1,5 +1,5 @@
-/** quolite's own secrets, even if they are cut short, and JSON Web Tokens. */
-const secrets = /ql[a-z]_[0-9a-f]{32,}|(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+/g;
+/** quolite's own secrets, even if they are cut short, JSON Web Tokens, and the passwords of URLs. */
+const secrets = /ql[a-z]_[0-9a-f]{32,}|(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+|(?<=:\/\/)[^\s/:]*:[^\s/]*(?=@)/g;
 const valueLengthMax = 256;
 const phraseLengthMax = 2048;
 

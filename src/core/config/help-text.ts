@@ -1,4 +1,4 @@
-import type { Process, Program } from "../ports/mod.ts";
+import type { Program } from "../ports/mod.ts";
 import type { AnyOption, Options } from "./option.ts";
 import { type OptionName, optionGroups, optionTable } from "./option-table.ts";
 
@@ -19,10 +19,6 @@ export const listFlags = (table: Options): readonly ListedOption[] =>
 
 /** The flags of a node. */
 export const nodeFlags = listFlags(optionTable);
-
-/** Returns the command with which this process was started, for logs and diagnostics. Passwords in URLs are left out. */
-export const shownCommand = ({ executable, commandLine }: Pick<Process, "executable" | "commandLine">): string[] =>
-  [executable, ...commandLine].map((word) => word.replace(/(:\/\/[^\s/?#:@]*:)\S*@/, "$1xxxxx@"));
 
 const column = "        ";
 

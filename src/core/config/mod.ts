@@ -27,11 +27,11 @@ export {
   listFlags,
   nodeFlags,
   optionsText,
-  shownCommand,
 } from "./help-text.ts";
 export { type HostEnvironment, hostEnvironmentOf } from "./host-environment.ts";
 export { memoryLimit, systemText } from "./memory-limit.ts";
 export { type AnyOption, bool, type Options, string, uint } from "./option.ts";
 export { optionGroups } from "./option-table.ts";
 export { readAheadWarning } from "./read-ahead.ts";
+export { shownCommand } from "./shown-command.ts";
 export { type ReadFiles, readNamedFile, WatchedFiles } from "./watched-files.ts";

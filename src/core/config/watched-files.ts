@@ -1,19 +1,20 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
 import { FileError, type Files, readText, type Timers } from "../ports/mod.ts";
+import { shownValue } from "./shown-command.ts";
 
 export type ReadFiles = Pick<Files, "exists" | "open" | "readPipe" | "modifiedMs">;
 
 /** Interval between two checks for changed files. */
 const pollMs = 1_000;
 
-/** Reads a file that a flag names. The error is Go's: `open PATH: …`. */
+/** Reads a file that a flag names. The error is Go's: `open PATH: …`. The path may be settings that were given inline by mistake. */
 export function readNamedFile(files: ReadFiles, path: string): Outcome<string> {
   try {
     const text = path === "" ? null : readText(files, path);
-    return text === null ? failed(`open ${path}: no such file or directory`) : done(text);
+    return text === null ? failed(`open ${shownValue(path)}: no such file or directory`) : done(text);
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    return failed(`open ${path}: ${error.message}`);
+    return failed(`open ${shownValue(path)}: ${error.message.replaceAll(path, shownValue(path))}`);
   }
 }
 
