@@ -8,8 +8,19 @@ import type { PasswordChecks } from "./password-checks.ts";
 import { dataPermissions, hasPermission, isAboutData, narrowed, type Permission } from "./permission.ts";
 import { claimsBinding, type TokenRejection, type WebTokens, webTokenOf } from "./web-tokens.ts";
 
-/** `elsewhere`: the token lists its databases, and the request names none of them. `default-only`: it may name none. */
-export type WrongDatabase = "elsewhere" | "default-only";
+/**
+ * `elsewhere`: the token lists its databases, and the request names none of them. `default-only`: it may name none. `former`: it was issued
+ * for an earlier database of that name.
+ */
+export type WrongDatabase = "elsewhere" | "default-only" | "former";
+
+/** What authorization needs to know about the cluster's named databases. */
+export interface DatabaseFacts {
+  /** Returns whether the cluster may have any. */
+  areUsed(): boolean;
+  /** Returns the Unix time in ms at which a drop or a rename has last freed a name, or null if none has. */
+  vacatedMs(name: string): number | null | "unavailable" | Promise<number | null | "unavailable">;
+}
 
 export type Denial = "deny" | Unchecked | WrongDatabase | TokenRejection;
 
@@ -47,7 +58,7 @@ export class CredentialStore {
   readonly #entropy: Entropy;
   readonly #checks: PasswordChecks;
   readonly #ownName: string | null;
-  readonly #usesDatabases: () => boolean;
+  readonly #databases: DatabaseFacts;
   readonly #issued: IssuedCredentials;
   #current: Credentials;
   #tokens: WebTokens | null;
@@ -60,11 +71,11 @@ export class CredentialStore {
     ownName: string | null,
     entropy: Entropy,
     checks: PasswordChecks,
-    usesDatabases: () => boolean,
+    databases: DatabaseFacts,
     issued = new IssuedCredentials(null, null),
   ) {
     this.#issued = issued;
-    this.#usesDatabases = usesDatabases;
+    this.#databases = databases;
     this.#entropy = entropy;
     this.#checks = checks;
     this.#ownName = ownName;
@@ -93,9 +104,21 @@ export class CredentialStore {
     return andThen(this.#recognize(origin), (recognition) => {
       if (recognition === "nobody" || recognition === "expired")
         this.#issued.refused(origin.authorization, origin.remoteAddress, recognition);
-      return decide(typeof recognition === "string" ? recognition : this.#inNamespace(recognition, database), missing);
+      const identity = typeof recognition === "string" ? recognition : this.#inNamespace(recognition, database);
+      const decision = decide(identity, missing);
+      if (typeof identity === "string" || typeof decision === "string") return decision;
+      return this.#unlessFormer(decision, identity);
     });
   };
+
+  /** A signed token names its database, so it would reach a new owner of that name. The cluster's own tokens end with their database. */
+  #unlessFormer(binding: Binding, { database, issuedByMs }: Identity): Decision | Promise<Decision> {
+    if (database === undefined || issuedByMs === undefined) return binding;
+    return andThen(this.#databases.vacatedMs(database), (vacatedMs): Decision => {
+      if (vacatedMs === "unavailable") return vacatedMs;
+      return vacatedMs !== null && issuedByMs < vacatedMs ? "former" : binding;
+    });
+  }
 
   /** Checks that a token is valid in the database in which its request will run, and narrows a libSQL token to that one. */
   #inNamespace(identity: Identity, requested: string | null): Identity | WrongDatabase {
@@ -109,7 +132,7 @@ export class CredentialStore {
     const holder = { ...identity, permissions: access === "rw" ? permissions : narrowed(permissions, ["query"]) };
     // The default database holds the pages of all named ones, so it can serve as a namespace only while there are none.
     const isFirst =
-      database === defaultNamespace && (identity.database ?? requested) === null && !this.#usesDatabases();
+      database === defaultNamespace && (identity.database ?? requested) === null && !this.#databases.areUsed();
     return isFirst
       ? { ...holder, permissions: narrowed(holder.permissions, dataPermissions) }
       : { ...holder, database };

@@ -8,7 +8,9 @@ import type { Claims } from "./token-claims.ts";
 import type { TokenRejection } from "./web-tokens.ts";
 
 /** An authenticated user. */
-export interface Identity extends Pick<User, "name" | "permissions" | "database">, Pick<Claims, "namespaces"> {
+export interface Identity
+  extends Pick<User, "name" | "permissions" | "database">,
+    Pick<Claims, "namespaces" | "issuedByMs"> {
   /** Present only for a token of the cluster that is limited to tables and actions. */
   readonly tableRules?: TableRules;
   /** True if such a token may name no database. Its rules keep it from their pages in the default database. */
@@ -64,13 +66,19 @@ export class Credentials {
   }
 
   /** Returns the identity that a token's claims describe. */
-  withClaims({ subject, mayWrite, database, namespaces }: Claims): Identity | "nobody" {
+  withClaims({ subject, mayWrite, database, namespaces, issuedByMs }: Claims): Identity | "nobody" {
     const user = subject === null ? tokenHolder : this.#byName.get(subject);
     if (user === undefined) return "nobody";
     // A token narrows what its user may do, and never widens it.
     if (database !== undefined && database !== (user.database ?? database)) return "nobody";
     const permissions = mayWrite ? user.permissions : narrowed(user.permissions, ["query"]);
-    return { ...user, permissions, ...(database && { database }), ...(namespaces && { namespaces }) };
+    return {
+      ...user,
+      permissions,
+      ...(database && { database }),
+      ...(namespaces && { namespaces }),
+      ...(issuedByMs !== undefined && { issuedByMs }),
+    };
   }
 
   /** Checks credentials. `from` is the client's IP address. */

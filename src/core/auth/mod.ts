@@ -6,6 +6,7 @@ export {
   type Authorizer,
   type Binding,
   CredentialStore,
+  type DatabaseFacts,
   type Decision,
   type FindUser,
   type RequestOrigin,

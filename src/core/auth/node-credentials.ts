@@ -1,19 +1,18 @@
 import { done, failed, isPromise, type Outcome } from "../base/mod.ts";
 import type { Logger } from "../ports/mod.ts";
 import type { ClusterKeys } from "./cluster-key.ts";
-import type { FindUser } from "./credential-store.ts";
+import type { DatabaseFacts, FindUser } from "./credential-store.ts";
 import type { RefusalListener } from "./issued-credentials.ts";
 import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./watched-credentials.ts";
 
 /**
  * Loads the `-auth` file and the token keys, and reloads them when they change. If a reload fails, the previous ones stay in use.
- * `usesDatabases` tells whether the cluster may have named databases.
  */
 export async function openCredentials(
   ports: CredentialPorts,
   config: CredentialConfig,
   log: Logger,
-  usesDatabases = (): boolean => true,
+  databases: DatabaseFacts = { areUsed: () => true, vacatedMs: () => "unavailable" },
   keys: ClusterKeys | null = null,
   onRefused?: RefusalListener,
 ): Promise<Outcome<NodeCredentials>> {
@@ -24,7 +23,7 @@ export async function openCredentials(
   if (authFile !== null || keys !== null) {
     // Loaded lazily, because most embedded databases have no users.
     const { watchCredentials } = await import("./watched-credentials.ts");
-    return watchCredentials(ports, config, log, usesDatabases, keys, onRefused);
+    return watchCredentials(ports, config, log, databases, keys, onRefused);
   }
   if (hasIssuer || authTokenKeyFile !== null)
     return failed(

@@ -15,11 +15,13 @@ export interface Claims {
   /** The period of validity, in Unix seconds. */
   readonly from: number;
   readonly until: number;
+  /** The latest Unix time in ms at which the token may have been issued. Absent without the claim `iat`. */
+  readonly issuedByMs?: number;
 }
 
 /** Restrictions to tables, and Turso's to groups of databases. Ignoring them would grant more than the issuer intended. */
 const unsupportedClaims = ["tables", "perm", "gid"];
-const knownClaims = ["sub", "aud", "exp", "nbf", "db", "a", "id", "p"];
+const knownClaims = ["sub", "aud", "exp", "nbf", "iat", "db", "a", "id", "p"];
 
 /** The scopes in libSQL's claim `p`. Those that allow writing come last, so that they win. */
 const scopes = { ro: "ro", roa: "ro", rw: "rw", rwa: "rw", ddl: "rw" } as const;
@@ -34,7 +36,7 @@ export function readClaims(
   audience: string | null,
 ): Claims | "invalid" | "unsupported" | "audience" {
   const claims = withoutUnrelated(payload);
-  const { sub: subject = null, exp, nbf: from = 0, db: database } = claims;
+  const { sub: subject = null, exp, nbf: from = 0, db: database, iat } = claims;
   // libSQL writes null for a token that never expires.
   const until = exp ?? Number.POSITIVE_INFINITY;
   if (subject !== null && (typeof subject !== "string" || subject === "")) return "invalid";
@@ -48,8 +50,12 @@ export function readClaims(
   };
   if (hasUnsupportedClaim(claims, enforced)) return "unsupported";
   if (audience !== null && ![claims.aud].flat().includes(audience)) return "audience";
-  return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }) };
+  return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }), ...issueTime(iat) };
 }
+
+/** A whole second counts up to its end, so that a program can drop a database, create it again and issue a token at once. */
+const issueTime = (iat: unknown): Pick<Claims, "issuedByMs"> =>
+  typeof iat === "number" ? { issuedByMs: iat * 1000 + (Number.isInteger(iat) ? 999 : 0) } : {};
 
 /** A claim such as `tenant` or `expires_in` is only a remark if the token has that kind of restriction in a form that is `enforced`. */
 function hasUnsupportedClaim(claims: JsonObject, enforced: Partial<Record<Restriction, boolean>>): boolean {

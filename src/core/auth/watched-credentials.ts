@@ -3,7 +3,7 @@ import type { Config, ReadFiles } from "../config/mod.ts";
 import { readNamedFile, WatchedFiles } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { ClusterKeys } from "./cluster-key.ts";
-import type { Authorizer, FindUser, RequestOrigin } from "./credential-store.ts";
+import type { Authorizer, DatabaseFacts, FindUser, RequestOrigin } from "./credential-store.ts";
 import { CredentialStore } from "./credential-store.ts";
 import { parseCredentials, type User } from "./credentials-file.ts";
 import { type ForeignConfig, openForeignTokens } from "./foreign-tokens.ts";
@@ -57,7 +57,7 @@ export function watchCredentials(
   ports: CredentialPorts,
   config: CredentialConfig,
   log: Logger,
-  usesDatabases: () => boolean,
+  databases: DatabaseFacts,
   keys: ClusterKeys | null,
   onRefused?: RefusalListener,
 ): Outcome<NodeCredentials> {
@@ -82,7 +82,7 @@ export function watchCredentials(
   const foreign = openForeignTokens(ports, config, log);
   if (!foreign.ok) return foreign;
   const issued = new IssuedCredentials(keys, foreign.value, onRefused);
-  const store = new CredentialStore(users, tokens, joinAs, entropy, checks, usesDatabases, issued);
+  const store = new CredentialStore(users, tokens, joinAs, entropy, checks, databases, issued);
   if (store.own === "hashed")
     return failed(`-join-as needs the password of ${joinAs} itself, and ${authFile} has only a hash of it`);
   const listeners: (() => void)[] = [];

@@ -1,8 +1,12 @@
 /** Tests the requests that would reach more data than their sender or the application has intended. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { adminSecret, keyFile } from "../../support/fixed-key.ts";
+import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/this-runtime.ts";
+import { TokenIssuer } from "../../support/token-issuer.ts";
 
 async function opened(options: Parameters<typeof open>[0]): Promise<Database> {
   const db = await open(options);
@@ -81,4 +85,28 @@ test("a request that names a database in a way that selects none doesn't run in 
   for (const base of ["/proxy", "http://db.localhost", "http://acme.example.com"])
     expect(await read(base)).toMatch(/^200 .*"default"/);
   expect(await read("http://acme.localhost/dev/acme")).toMatch(/^200 .*"acme"/);
+});
+
+test("a signed token doesn't reach a database that has taken the name of its own", async () => {
+  const issuer = new TokenIssuer();
+  const authJwtKey = join(workspace(), "tokens.pem");
+  writeFileSync(authJwtKey, issuer.publicKey);
+  const db = await opened({ memory: true, clusterKey: keyFile, authJwtKey });
+  const read = async (name: string, ageSeconds: number): Promise<string> => {
+    const authorization = issuer.header({ db: name, iat: Math.floor(Date.now() / 1000) - ageSeconds });
+    return textOf(await db.fetch("/db/query?q=SELECT+1", { headers: { authorization } }));
+  };
+  for (const name of ["acme", "zeta"]) await db.databases.create(name);
+  expect(await read("acme", 60)).toMatch(/^200 /);
+  await db.databases.drop("acme");
+  await db.databases.create("acme");
+  expect(await read("acme", 60)).toMatch(/^401 .*issue a new one/);
+  expect(await read("acme", 0)).toMatch(/^200 /);
+  expect(await read("zeta", 60)).toMatch(/^200 /);
+});
+
+test("open refuses a file of users with a restriction that it can't enforce", async () => {
+  const auth = join(workspace(), "users.json");
+  writeFileSync(auth, JSON.stringify([{ username: "ada", password: "a", perms: ["query"], database: "acme" }]));
+  await expect(open({ memory: true, auth })).rejects.toThrow(/user 1: unknown key "database" .* with "db"/);
 });

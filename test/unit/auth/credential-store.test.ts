@@ -58,7 +58,10 @@ class Gate {
     const checks = new PasswordChecks(workers, this.harness.timers, {
       log: (_part, line) => void this.logged.push(line),
     });
-    this.store = new CredentialStore(this.users(users), null, ownName, entropy, checks, () => true);
+    this.store = new CredentialStore(this.users(users), null, ownName, entropy, checks, {
+      areUsed: () => true,
+      vacatedMs: () => null,
+    });
   }
 
   users(entries: readonly object[]) {

@@ -38,7 +38,8 @@ function open(
     authJwks: null,
     authIssuer: null,
   };
-  return openCredentials(ports as never, config, { log: (_, line) => void logged.push(line) }, () => usesDatabases);
+  const databases = { areUsed: () => usesDatabases, vacatedMs: (name: string) => (name === "reused" ? 100_500 : null) };
+  return openCredentials(ports as never, config, { log: (_, line) => void logged.push(line) }, databases);
 }
 
 const opened = await open();
@@ -181,6 +182,13 @@ test.each([
   [{ read_only: true }, "acme", "unsupported"],
   [{ db: "acme", tenant_name: "Acme Ltd", tables: null }, "acme", "rw in acme"],
   [{ exp: 2 ** 33, expires_in: 60, email: "a@b.c", role: "staff" }, "acme", "rw"],
+  [{ db: "reused", iat: 99 }, "reused", "former"],
+  [{ id: "reused", iat: 100.25 }, null, "former"],
+  [{ p: { rw: { ns: ["reused", "acme"] } }, iat: 99 }, "reused", "former"],
+  [{ p: { rw: { ns: ["reused", "acme"] } }, iat: 99 }, "acme", "rw in acme"],
+  [{ db: "reused", iat: 100 }, "reused", "rw in reused"],
+  [{ db: "reused" }, "reused", "rw in reused"],
+  [{ iat: 99 }, "reused", "rw"],
   [{ iat: 1, iss: "us", jti: "x", aud: "any" }, "acme", "rw"],
 ])(
   'a JWT with the libSQL claims %j, used for the database %s, gets the decision "%s"',

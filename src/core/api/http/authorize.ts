@@ -82,6 +82,8 @@ export const tokenErrors: Readonly<Record<TokenRejection | WrongDatabase, string
     "unauthorized: the token has a claim that looks like a restriction which this server can't enforce, such as tables, perms, database, expires, perm or gid: use db, id, p, a and exp, or a token from POST /tokens",
   audience: "unauthorized: the token's claim aud does not include the value of -auth-audience",
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
+  former:
+    "unauthorized: the token was issued (iat) before a database of its name was dropped or renamed, so it may belong to a former owner: issue a new one",
   "default-only": "unauthorized: this token reaches only the default database",
 };
 
