@@ -92,9 +92,10 @@ function parseTarget(url: string): Target {
       parameters: failed(`invalid URL escape "${path.error}"`),
       impliedNames: [],
     };
-  const parameters = withNameIn(path.value, parseParameters(rawQuery ?? ""));
+  const route = routedPath(path.value);
+  const parameters = withNameIn(path.value, parseParameters(rawQuery ?? "", route));
   const impliedNames = impliedNamesIn(hostIn(url), path.value);
-  return { path: path.value, rawQuery, route: routedPath(path.value), parameters, impliedNames };
+  return { path: path.value, rawQuery, route, parameters, impliedNames };
 }
 
 export const hostIn = (url: string): string => /^\w+:\/\/([^/?#]*)/.exec(url)?.[1] ?? "";

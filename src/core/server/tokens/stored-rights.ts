@@ -5,13 +5,21 @@
  * name after its rules, so that 0.6.0, which expects them last, grants it nothing either.
  */
 import { type Identity, isPermission, permissionsOf, tokenPermissions } from "../../auth/mod.ts";
-import { done, failed, type Outcome, parseJson, parseTableRules, rightsOf, type TableRules } from "../../base/mod.ts";
+import {
+  done,
+  failed,
+  type Outcome,
+  parseJson,
+  parseTableRules,
+  protocolTexts,
+  rightsOf,
+  type TableRules,
+} from "../../base/mod.ts";
 
 const prefix = "restricted:";
 const tablesPrefix = `${prefix}tables=`;
 const defaultOnlySuffix = `,${prefix}default-database`;
-/** The field `db` of a token that is bound to the default database. No named database can have this name. */
-export const defaultDatabase = "(default)";
+const { defaultDatabase } = protocolTexts;
 /** Any other permission would reach data without passing the rules. For `replicate`, they must hide nothing. */
 const restrictable: readonly string[] = ["query", "execute", "ui", "replicate"];
 const needsTables =
