@@ -5,10 +5,10 @@
  *
  * Only the run that has created the cluster does this, so no caller can stop an established node, nor one recovered with `peers.json`.
  */
+import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { MembershipClaim } from "../peers/transport/mod.ts";
 import { FileError, type Files, readText, replaceText } from "../ports/mod.ts";
-import type { Built, NodeBase } from "./node-stages.ts";
 
 /** The cluster that this run has created. */
 interface NewCluster {
@@ -47,19 +47,27 @@ export function secondClusterError(files: Files, config: Config): string | null 
   return caller === null ? null : refusalOf(config, caller);
 }
 
-/** Call it before the initial restore. */
-export function stopIfSecondCluster({ ports, config, backups, life, say }: NodeBase, { host, services }: Built): void {
-  if (!services.formation.hasFounded) return;
-  const isRestored = backups.isRestoring;
+interface Founder {
+  readonly files: Files;
+  readonly config: Config;
+  readonly host: NodeHost;
+  readonly isRestored: boolean;
+  /** Ends the node. */
+  fail(message: string): void;
+}
+
+/** Watches the calls for a node that has just created its cluster. */
+export function stopIfSecondCluster({ files, config, host, isRestored, fail }: Founder): void {
   host.network.watchClaims((claim) => {
     const own = { id: host.clusterId, memberCount: host.cluster.configuration.members.length, isRestored };
-    if (!life.isRunning() || !isSecondCluster(own, claim)) return;
+    if (!host.isOpen || !isSecondCluster(own, claim)) return;
+    let message = refusalOf(config, claim.by.address);
     try {
-      replaceText(ports.files, markOf(config), claim.by.address, "synced");
+      replaceText(files, markOf(config), claim.by.address, "synced");
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
-      say(`failed to record that this node must not start again: ${error.message}`);
+      message += ` (failed to write that file: ${error.message})`;
     }
-    life.fail({ type: "cluster", message: refusalOf(config, claim.by.address) });
+    fail(message);
   });
 }

@@ -10,7 +10,14 @@ export async function serve(base: NodeBase, { clients }: Listening, built: Built
   const { life } = base;
   const { host, services } = built;
   const { process: system } = base.ports;
-  stopIfSecondCluster(base, built);
+  if (services.formation.hasFounded)
+    stopIfSecondCluster({
+      files: base.ports.files,
+      config: base.config,
+      host,
+      isRestored: base.backups.isRestoring,
+      fail: (message) => life.fail({ type: "cluster", message }),
+    });
   if (!life.isRunning()) return null;
   await base.backups.start(host, services.local, base.service, AbortSignal.any([life.stopping, life.closing]));
   await base.webhook.start(services);
