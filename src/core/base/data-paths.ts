@@ -20,7 +20,7 @@ export const receiptsFile = "receipts";
 export const commitMarkFile = "committed";
 /** The indexes of the last erasures that the node has completed, one in each line and the newest first. */
 export const erasuresFile = "erased";
-/** The identities of the databases that only saved copies have, although they were never dropped. */
+/** Only 0.8.0 has written it. It is cleared with the saved copies that it describes. */
 export const lostDatabasesFile = "lost-databases";
 /** A saved copy while dropped databases are erased from it. */
 export const erasureDraftFile = "erasure.tmp";
@@ -116,7 +116,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [/^(?:upload|vacuum|transaction)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
   ],
   raft: [
-    [/^(?:superseded|damaged|set-aside|reassigned)$/, "mark"],
+    [/^(?:superseded|damaged|set-aside|misfit|reassigned)$/, "mark"],
     [/^(?:node|replica|recovery|abilities|peers)\.json$/, "identity"],
     ["peers.info", "identity"],
     ["secured", "identity"],

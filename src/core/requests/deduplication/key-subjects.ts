@@ -5,8 +5,8 @@
  * the log, so a receipt's ID must not reveal the key, and no other key may lead to the same ID. The subject is therefore a cryptographic
  * hash of the key's slot and of the try of a lease's grant, which a sender can choose freely too.
  *
- * Releases up to 0.7.0 know only the *plain* subject, which is the slot's first digits. A leader writes that one while a member may lack
- * the ability `hashed-keys`, and always looks for both, so a retry finds its receipt whichever leader has written it. The hash also covers
+ * Stored receipts may have the *plain* subject, which is the slot's first digits, and a leader of 0.8.0 writes it until it has heard from
+ * all members. A leader therefore looks for both, so a retry finds its receipt whichever leader has written it. The hash also covers
  * the digits that a plain subject doesn't show, because a client keeps its slots through an upgrade.
  */
 import { hashOfSecret } from "../../auth/mod.ts";

@@ -17,7 +17,7 @@ import type { LogIndex } from "../../base/mod.ts";
  *
  * Tables without row IDs have none here. A table is described before its first change, and again after a change of the
  * schema. The newest description of a number counts. Changes belong to the default database, until a record `database` names
- * another. That record and `reset` occur only in clusters whose members all have the ability `databases`.
+ * another.
  */
 export const rowsFormat = 1;
 
