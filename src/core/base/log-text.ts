@@ -6,6 +6,9 @@ const phraseLengthMax = 2048;
 /** Hides the secrets that somebody has pasted into the wrong place, such as a path or a name. */
 export const withoutSecrets = (text: string): string => text.replace(secrets, "REDACTED");
 
+/** Hides what an error of SQLite quotes from its statement, as in `near "'secret'": syntax error`, because that may be a value. */
+export const withoutQuotedValues = (message: string): string => message.replace(/(?<!\w)["'].*["']/s, "?");
+
 /** Returns a client's text as one word of bounded length, so that it can't forge a field or a line of the log. */
 export const logWord = (text: string): string =>
   encodeURI(withoutSecrets(text).slice(0, valueLengthMax).toWellFormed());
