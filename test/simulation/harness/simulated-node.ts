@@ -172,7 +172,13 @@ export class SimulatedNode {
       {
         ...this.#options,
         threadPauses: this.#threadPauses,
-        commandLine: [...ownFlags, `-raft-addr=${this.listenAddress}`, ...this.moreFlags, this.dir],
+        commandLine: [
+          "-without-cluster-key",
+          ...ownFlags,
+          `-raft-addr=${this.listenAddress}`,
+          ...this.moreFlags,
+          this.dir,
+        ],
         disk: this.#disk,
         network: this.#network,
         store: this.#store,
