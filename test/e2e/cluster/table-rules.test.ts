@@ -17,6 +17,8 @@ import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
 interface Client {
   readonly node: MemberProcess;
   readonly token: string;
+  /** The database to which the token is bound. */
+  readonly db?: string;
 }
 
 /** Sends a statement, and returns the text of the response. */
@@ -78,8 +80,8 @@ const onStream = (request: object) => ({ type: "request", request_id: 1, request
 /** Sends `sql` on a stream on which the administrator has run `before`. */
 const afterTokenChange =
   (before: string): Way =>
-  async ({ node, token }, sql) => {
-    const send = await openSocket(node.url, "hrana3");
+  async ({ node, token, db }, sql) => {
+    const send = await openSocket(db === undefined ? node.url : `${node.url}/?db=${db}`, "hrana3");
     await send({ type: "hello", jwt: admin });
     await send(onStream({ type: "open_stream" }));
     expect(await send(onStream(execute(before)))).toContain("response_ok");
@@ -226,7 +228,7 @@ test("table rules hold on every way that SQL takes, and a refusal names table an
       // A subject differs from the plain token only in how it is looked up.
       if (kind === "subject")
         expect(await call({ node, token }, "POST /db/execute", ["DELETE FROM notes"])).toMatch(deleteRefusal);
-      else await checkWays({ node, token }, `${kind} at ${node.id}`);
+      else await checkWays({ node, token, ...(kind === "tenant" && { db: "acme" }) }, `${kind} at ${node.id}`);
       await checkOtherRoutes({ node, token });
     }
     await watching.body?.cancel();
