@@ -51,7 +51,16 @@ export {
 } from "./garbage.ts";
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
-export { type LogFields, logFields, logLine, logPhrase, logQuoted, logWord, withoutSecrets } from "./log-text.ts";
+export {
+  type LogFields,
+  logFields,
+  logLine,
+  logPhrase,
+  logQuoted,
+  logWord,
+  withoutQuotedValues,
+  withoutSecrets,
+} from "./log-text.ts";
 export { isLoopbackUrl } from "./loopback-url.ts";
 export { type MemoryPlan, type MemorySizes, memoryShare, memorySizes, planMemory } from "./memory-plan.ts";
 export { nearest, resembledKey } from "./nearest.ts";

@@ -386,6 +386,7 @@ function buildConfig(
     slowQueryMs: toMs(values["slow-query"]),
     dbTimeoutMs: toMs(values["db-timeout"]),
     httpLog: values["http-log"],
+    servesHeap: values["http-pprof"],
     otlp: otlp(values),
     cpuProfileFile: values["cpu-profile"] || null,
     heapProfileFile: values["mem-profile"] || null,

@@ -243,6 +243,8 @@ export interface Config {
   readonly dbTimeoutMs: number;
   /** Whether every HTTP request is logged. */
   readonly httpLog: boolean;
+  /** Whether `/debug/pprof/heap` is served. */
+  readonly servesHeap: boolean;
   /** Null: metrics are not sent. */
   readonly otlp: OtlpConfig | null;
   /** Files for profiles of the whole run; null: none. */

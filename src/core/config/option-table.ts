@@ -353,6 +353,7 @@ const monitoring = {
   "otlp-ca-cert": string("", "FILE", "PEM file of CA certificates for verifying the collector."),
   "otlp-cert": string("", "FILE", "PEM client certificate to present to the collector."),
   "otlp-key": string("", "FILE", "PEM private key for -otlp-cert."),
+  "http-pprof": bool(false, "Serve heap snapshots at /debug/pprof/heap. They contain passwords and keys."),
   "cpu-profile": string(
     "",
     "FILE",

@@ -226,6 +226,8 @@ export interface NodeOptions {
   readonly otlpCert?: string | undefined;
   /** `-otlp-key`: PEM private key for -otlp-cert. */
   readonly otlpKey?: string | undefined;
+  /** `-http-pprof`: Serve heap snapshots at /debug/pprof/heap. They contain passwords and keys. */
+  readonly httpPprof?: boolean | undefined;
   /** `-cpu-profile`: Write a CPU profile of the main thread to this file at shutdown (.cpuprofile for Chrome). */
   readonly cpuProfile?: string | undefined;
   /** `-mem-profile`: Write a main-thread heap snapshot here at shutdown (.heapsnapshot for Chrome). */

@@ -133,6 +133,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     processMemory: processMemory(options),
     authorizer: credentials.authorizer,
     userOf: credentials.userOf,
+    servesHeap: config.servesHeap,
     revocations: new Revocations(credentials.isRevoked, timers),
     entropy,
     gunzip: options.ports.gunzip,

@@ -432,6 +432,7 @@ describe("the settings", () => {
       slowQueryMs: 0,
       dbTimeoutMs: 0,
       httpLog: false,
+      servesHeap: false,
       otlp: null,
       cpuProfileFile: null,
       heapProfileFile: null,
