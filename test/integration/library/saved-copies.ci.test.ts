@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { repairNode } from "../../../src/core/server/mod.ts";
 import { ports } from "../../../src/runtime/node/ports.ts";
+import { adminToken } from "../../support/cluster-key.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { administer, allRows, EmbeddedFleet, freeAddress, shows } from "../../support/embedded-fleet.ts";
 import { isKnownPath } from "../../support/known-path.ts";
@@ -58,6 +59,15 @@ async function startSite() {
     async erase(name: string): Promise<void> {
       await administer(hub, `/databases/${name}`, "", "DELETE");
       await administer(hub, "/erase", "");
+    },
+    /** Like `erase`, for an erasure that must end with a doubt. */
+    async eraseInDoubt(name: string, doubt: RegExp): Promise<void> {
+      await administer(hub, `/databases/${name}`, "", "DELETE");
+      const response = await hub.fetch("/erase", {
+        method: "POST",
+        headers: { Authorization: `Bearer ${adminToken}` },
+      });
+      expect([response.status, await response.text()]).toEqual([409, expect.stringMatching(doubt)]);
     },
     /** Writes a row to the default database, and waits until the replica has exactly these rows. */
     async write(rows: string): Promise<void> {
@@ -173,15 +183,11 @@ test("an erasure takes only the dropped databases out of each copy", async () =>
   await site.erase("brief");
   await site.write("old lost");
   await site.restoreHubTwice();
-  // After a drop, the replica can't tell lost databases from dropped ones any more.
-  await expect
-    .poll(() => site.fleet.lines.join())
-    .toMatch(/replaced-1.sqlite has databases that the cluster has lost.*: lost/);
   await administer(site.hub(), "/databases/renamed", '{"name": "moved"}', "PATCH");
   for (const name of ["reused", "clone", "dropped"]) await administer(site.hub(), `/databases/${name}`, "", "DELETE");
   await site.create("reused", "NEW-TENANT");
   await site.create("renamed", "NEW-TENANT");
-  await site.erase("renamed");
+  await site.eraseInDoubt("renamed", /on node till, .*replaced-1.sqlite .* either lost or dropped: lost\./);
   for (const name of ["dropped", "reused", "clone"]) expect(site.holders(`SECRET-${name}`), name).toEqual([]);
   expect(site.valueIn("replaced-1.sqlite", allNames)).toBe("lost renamed template");
   expect(site.valueIn("replaced.sqlite", allNames)).toBe("renamed template");
@@ -194,20 +200,22 @@ test("an erasure takes only the dropped databases out of each copy", async () =>
   }
 });
 
-test("a database that was dropped while the replica was away is erased from the copy that it saves later", async () => {
+test("of the databases that a returning replica misses, only the dropped one is erased from the copy that it saves", async () => {
   const site = await startSite();
   for (const name of ["a", "b"]) await site.create(name);
   site.takeImage();
+  await site.create("lost");
   await site.write("old lost");
   await site.replica().close();
   await site.restoreHub("stopped");
   await administer(site.hub(), "/databases/b", "", "DELETE");
   await site.startReplica();
   await site.write("old new");
-  await administer(site.hub(), "/erase", "");
+  await site.eraseInDoubt("a", /either lost or dropped: lost\./);
   expect(site.holders("SECRET-b")).toEqual([]);
-  expect(site.valueIn("replaced.sqlite", allNames)).toBe("a");
-  expect(site.fleet.lines.join("\n")).toMatch(/either dropped or lost, .*: b$.*without dropped databases: b$/ms);
+  expect(site.valueIn("replaced.sqlite", allNames)).toBe("lost");
+  rmSync(site.path("replaced.sqlite"));
+  await administer(site.hub(), "/erase", "");
 });
 
 test.for([
@@ -221,24 +229,22 @@ test.for([
   await site.write("old lost");
   await site.recover(hubWrites);
   await site.write("old new");
-  await expect.poll(() => site.fleet.lines.join(), { timeout: 30_000 }).toContain("which no erasure removes: lost");
-  await site.erase("b");
+  await site.eraseInDoubt("b", /either lost or dropped: lost\./);
   expect(site.holders("SECRET-b")).toEqual([]);
   const [copy = ""] = site.holders("SECRET-lost").filter((name) => name.startsWith("before-recovery-"));
   expect(site.valueIn(copy, allNames)).toBe("a lost");
 });
 
-test("an erasure deletes a copy that is corrupt", async () => {
+test("an erasure reports a copy that is corrupt, and keeps it", async () => {
   const site = await startSite();
   await site.create("a");
   const backup = Buffer.from(await (await administer(site.hub(), "/db/backup")).arrayBuffer());
   writeFileSync(site.path("replaced.sqlite"), backup.fill(7, 100, 4096));
-  await site.erase("a");
-  expect(site.holders("SECRET-a")).toEqual([]);
-  expect(site.fleet.lines.join()).toContain("replaced.sqlite is deleted");
+  await site.eraseInDoubt("a", /replaced.sqlite is corrupt/);
+  expect(site.holders("SECRET-a")).toEqual(["replaced.sqlite"]);
 });
 
-test("the files of a repaired node stay until the first erasure that they lack", async () => {
+test("the files of a repaired node stay, and are a doubt from the first erasure that they lack", async () => {
   const site = await startSite();
   for (const name of ["a", "b"]) await site.create(name);
   await site.erase("a");
@@ -249,9 +255,11 @@ test("the files of a repaired node stay until the first erasure that they lack",
   await expect.poll(() => site.fleet.lines.join("\n"), { timeout: 30_000 }).toMatch(/^till .* are erased/m);
   await expect.poll(() => site.savedCopies()).toMatchObject([{ cause: "repair" }]);
   expect(site.holders("SECRET-b")).toContain("damaged-1/db.sqlite");
-  await site.erase("b");
+  await site.eraseInDoubt("b", /damaged-1 has the files of a damaged node/);
+  expect(site.holders("SECRET-b")).toContain("damaged-1/db.sqlite");
+  rmSync(site.path("damaged-1"), { recursive: true });
+  await administer(site.hub(), "/erase", "");
   expect(site.holders("SECRET-b")).toEqual([]);
-  await expect.poll(() => site.savedCopies(), { timeout: 30_000 }).toBeUndefined();
 });
 
 /** A link to itself can't be opened by any user, so it stands for a file that belongs to another one. */
@@ -297,10 +305,7 @@ test("a lost database that was loaded back and then dropped is erased from the c
   await site.write("old lost");
   await site.restoreHub();
   await site.write("old new");
-  const recorded = (): string => readFileSync(site.path("lost-databases"), "utf8");
-  await expect.poll(recorded).not.toBe("");
   await administer(site.hub(), "/db/load", new Blob([readFileSync(site.path("replaced.sqlite"))]));
-  await expect.poll(recorded, { timeout: 30_000 }).toBe("");
   await site.erase("lost");
   expect(site.holders("SECRET-lost")).toEqual([]);
   expect(site.valueIn("replaced.sqlite", allNames)).toBe("a");

@@ -1,14 +1,12 @@
 /**
  * Erases dropped databases from a node's saved copies.
  *
- * A cluster keeps no list of what it has dropped, so a copy is compared with the live database. A database that only the copy has was
- * either dropped, or *lost* with the history that the copy comes from, in which case the copy is all that is left of it. The node tells
- * them apart when it gets a history: every drop leads to an erasure, so if that history has no erasure that is pending or new to this node,
- * the missing databases are lost. Their identities are recorded, and erasures spare them. In doubt, a database counts as dropped, because
- * `/erase` must not report success while its rows remain.
+ * A copy may be all that is left of databases that the cluster has *lost*, for example in a restore. So an erasure takes only those that
+ * are in the record of drops, and never deletes a copy. That record lacks the drops of older releases and of lost histories, and some
+ * copies can't be rewritten. Such a copy stays and is a *doubt*, which `/erase` reports in place of success until the operator deletes it.
  */
-import { dataPaths, type LogIndex, logIndex } from "../../base/mod.ts";
-import { delay, FileError, type Files, type Logger, readText, replaceText, type Timers } from "../../ports/mod.ts";
+import { dataPaths, friendlySize, type LogIndex, logIndex } from "../../base/mod.ts";
+import { delay, FileError, type Files, type Logger, readText, type Timers } from "../../ports/mod.ts";
 import {
   type CopyComparison,
   type CopyFindings,
@@ -17,6 +15,7 @@ import {
   listSavedCopies,
   type SavedCopy,
 } from "../../storage/work/mod.ts";
+import { unlessFileError } from "./replica-record.ts";
 import { savedCopyRules } from "./saved-copies.ts";
 
 interface CopyHolder {
@@ -42,6 +41,16 @@ interface ErasurePorts {
   readonly stopping: AbortSignal;
 }
 
+interface Doubt {
+  /** Completes a sentence whose subject is the copy. */
+  readonly reason: string;
+  /** The free disk space with which another attempt may succeed. */
+  readonly roomBytes?: number;
+}
+
+/** Tells a doubt from the other refusals that a member may send. */
+export const doubtPrefix = "the saved copy ";
+
 const checkpointPollMs = 50;
 const loggedNamesMax = 20;
 
@@ -51,62 +60,77 @@ export const readErasures = (files: Files, dir: string): readonly LogIndex[] =>
     logIndex(Number(line)),
   );
 
-/** Both methods resolve to false if they have to be called again later. Call only one at a time. */
 export class CopyErasure {
   readonly #host: CopyHolder;
   readonly #ports: ErasurePorts;
   /** The last failure that was logged, so that retries don't repeat it. */
   #fault: string | null = null;
+  /** By the copy's name, as of the last finished call of `erase`. */
+  #doubts: ReadonlyMap<string, Doubt> = new Map();
 
   constructor(host: CopyHolder, ports: ErasurePorts) {
     this.#host = host;
     this.#ports = ports;
   }
 
+  /** Why a copy may still have dropped databases, or null if none does. */
+  get doubt(): string | null {
+    const { files, dir } = this.#ports;
+    if (this.#doubts.size === 0) return null;
+    const names = unlessFileError(() => listSavedCopies(files, dir).map(({ name }) => name), [...this.#doubts.keys()]);
+    const texts = [...this.#doubts].flatMap(([name, { reason }]) =>
+      names.includes(name) ? `${doubtPrefix}${dir}/${name} ${reason}` : [],
+    );
+    return texts.join("; ") || null;
+  }
+
+  /** Whether the disk now has the room that a copy was lacking. */
+  get hasGainedRoom(): boolean {
+    return [...this.#doubts.values()].some(
+      ({ roomBytes }) => roomBytes !== undefined && roomBytes <= this.#host.roomBytes,
+    );
+  }
+
   /**
-   * Records which databases are lost. Call it whenever the node may have got another history, and after the entry `lastLoad` has replaced
-   * its database. `completed`: see `readErasures`.
+   * Erases the databases that were dropped up to the committed entry `through`, and notes the doubts. `erasure` is the newest one, or 0.
+   * Resolves to false if it has to be called again later. Call it once at a time.
    */
-  noteLost(completed: readonly LogIndex[], lastLoad: LogIndex): Promise<boolean> {
-    return this.#withCopies(async (all) => {
-      const copies = all.filter(isFile);
-      if (copies.length === 0) return true;
-      const earliest = logIndex(Math.max(this.#host.node.checkpointIndex, lastLoad));
-      const mustCatchUp = earliest === 0 || copies.some(mayBeAhead);
-      const comparison = await this.#compare(copies, mustCatchUp ? this.#currentIndex : earliest);
-      if (comparison === null) return false;
-      const { erasure, isErasing } = comparison;
-      if (!isErasing && (erasure === null || completed.includes(erasure))) this.#recordLost(comparison.copies);
-      else this.#warnOfDoubt(comparison.copies);
-      return true;
-    });
-  }
-
-  /** Erases the databases that were dropped before the committed entry `erasure`. */
-  erase(erasure: LogIndex): Promise<boolean> {
-    return this.#withCopies(async (all) => {
-      for (const { name } of all.filter((copy) => this.#mayHaveDropped(copy, erasure)))
-        if (!(await this.#delete(name, "directory", "a damaged node's files can't be erased in part"))) return false;
-      const copies = all.filter(isFile);
-      if (copies.length === 0) return true;
-      const comparison = await this.#compare(copies, copies.some(mayBeAhead) ? this.#currentIndex : erasure);
-      if (comparison === null) return false;
-      const lost = this.#readLost();
-      const unclean = comparison.copies.filter((copy) => needsErasure(copy, lost));
-      for (const copy of unclean) await this.#eraseFile(copy, lost);
-      // Only the next comparison proves that nothing is left.
-      return unclean.length === 0;
-    });
-  }
-
-  async #withCopies(use: (copies: readonly SavedCopy[]) => Promise<boolean>): Promise<boolean> {
+  async erase(erasure: LogIndex, through: LogIndex): Promise<boolean> {
     try {
-      return await use(listSavedCopies(this.#ports.files, this.#ports.dir));
+      const doubts = await this.#erase(erasure, through);
+      if (doubts !== null) this.#note(doubts);
+      return doubts !== null;
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
       this.#failed(error.message);
       return false;
     }
+  }
+
+  async #erase(erasure: LogIndex, through: LogIndex): Promise<ReadonlyMap<string, Doubt> | null> {
+    const all = listSavedCopies(this.#ports.files, this.#ports.dir);
+    const directories = all.filter((copy) => this.#mayHaveDropped(copy, erasure));
+    const doubts = new Map(directories.map(({ name }) => [name, damagedFiles]));
+    const copies = all.filter(isFile);
+    if (copies.length === 0) return doubts;
+    const mustCatchUp = through === 0 || copies.some(mayBeAhead);
+    const comparison = await this.#compare(copies, mustCatchUp ? this.#currentIndex : through);
+    if (comparison === null) return null;
+    let isFinal = true;
+    for (const copy of comparison.copies) {
+      const end = await this.#eraseFile(copy);
+      if (end === "compare-again") isFinal = false;
+      else if (end !== "clean") doubts.set(copy.name, end);
+    }
+    return isFinal ? doubts : null;
+  }
+
+  #note(doubts: ReadonlyMap<string, Doubt>): void {
+    const { log, dir } = this.#ports;
+    for (const [name, { reason }] of doubts)
+      if (reason !== this.#doubts.get(name)?.reason)
+        log.log("store", `${dir}/${name} ${reason}. Erasures are incomplete until you delete it`);
+    this.#doubts = doubts;
   }
 
   /** The commit index, or null until the node has caught up with a leader. */
@@ -118,7 +142,8 @@ export class CopyErasure {
   /** A directory is clean if its node had completed this erasure. */
   #mayHaveDropped({ name, cause }: SavedCopy, erasure: LogIndex): boolean {
     const { files, dir } = this.#ports;
-    return savedCopyRules[cause].erasure === "delete" && readErasures(files, `${dir}/${name}`)[0] !== erasure;
+    if (savedCopyRules[cause].erasure !== "report" || erasure === 0) return false;
+    return readErasures(files, `${dir}/${name}`)[0] !== erasure;
   }
 
   /** Compares copies with a checkpoint that includes the entry `index`. */
@@ -134,38 +159,30 @@ export class CopyErasure {
     return reply?.type === "compared" && reply.comparison.index >= index ? reply.comparison : null;
   }
 
-  async #eraseFile(copy: CopyFindings, lost: ReadonlySet<number>): Promise<void> {
-    const { name } = copy;
-    if (copy.type === "unreadable") {
-      await this.#delete(name, "file", copy.reason);
-      return;
-    }
-    const databases = copy.missing.filter(({ identity }) => !lost.has(identity)).map((entry) => entry.name);
-    const hasRoom = this.#host.roomBytes >= copy.sizeBytes;
-    const task = { type: "rewrite", name, stamp: copy.stamp, databases, hasRoom } as const;
-    let reply = await this.#finish(task);
-    // Other writes may have taken the room for the draft.
-    if (reply?.type === "disk-full" && hasRoom) reply = await this.#finish({ ...task, hasRoom: false });
-    if (reply?.type === "corrupt" || reply?.type === "disk-full") await this.#delete(name, "file", reply.reason);
+  /** Only the next comparison proves that a rewrite has left nothing. */
+  async #eraseFile(copy: CopyFindings): Promise<Doubt | "clean" | "compare-again"> {
+    if (copy.type === "unreadable") return corrupt(copy.reason);
+    const { name, stamp, dropped, unknown, sizeBytes } = copy;
+    if (dropped.length === 0 && !copy.isErasing)
+      return unknown.length === 0
+        ? "clean"
+        : { reason: `has databases that the cluster has either lost or dropped${listOf(unknown)}` };
+    if (this.#host.roomBytes < sizeBytes) return lackOfRoom(sizeBytes, sizeBytes);
+    const reply = await this.#finish({ type: "rewrite", name, stamp, databases: dropped });
+    if (reply?.type === "corrupt") return corrupt(reply.reason);
+    if (reply?.type === "disk-full") return lackOfRoom(sizeBytes, this.#host.roomBytes + sizeBytes);
     if (reply?.type === "done")
       this.#ports.log.log(
         "store",
-        `${this.#ports.dir}/${name} is rewritten without dropped databases${listOf(databases)}`,
+        `${this.#ports.dir}/${name} is rewritten without dropped databases${listOf(dropped)}`,
       );
+    return "compare-again";
   }
 
   async #finish(task: CopyTask): Promise<CopyReply | null> {
     let reply = await this.#ask(task);
     while (reply?.type === "unfinished") reply = await this.#ask({ type: "continue" });
     return reply;
-  }
-
-  async #delete(name: string, form: "file" | "directory", reason: string): Promise<boolean> {
-    const { log, dir } = this.#ports;
-    if ((await this.#ask({ type: "delete", name, form }))?.type !== "done") return false;
-    const subject = form === "file" ? `${dir}/${name}` : `the data in ${dir}/${name}`;
-    log.log("store", `${subject} is deleted, because it may contain databases that have to be erased: ${reason}`);
-    return true;
   }
 
   get #canWork(): boolean {
@@ -184,40 +201,6 @@ export class CopyErasure {
       this.#ports.log.log("store", `erasures wait until the saved copies can be checked or are deleted: ${reason}`);
     this.#fault = reason;
   }
-
-  get #lostPath(): string {
-    return `${this.#ports.dir}/${dataPaths.lostDatabasesFile}`;
-  }
-
-  #readLost(): ReadonlySet<number> {
-    return new Set(readText(this.#ports.files, this.#lostPath)?.match(/\d+/g)?.map(Number));
-  }
-
-  #warnOfDoubt(copies: readonly CopyFindings[]): void {
-    const { log, dir } = this.#ports;
-    const lost = this.#readLost();
-    const notice = "has databases that the cluster has either dropped or lost, which the next erasure removes";
-    for (const copy of copies) {
-      const doubtful = copy.type === "read" ? copy.missing.filter(({ identity }) => !lost.has(identity)) : [];
-      if (doubtful.length === 0) continue;
-      log.log("store", `warning: ${dir}/${copy.name} ${notice}${listOf(doubtful.map(({ name }) => name))}`);
-    }
-  }
-
-  #recordLost(copies: readonly CopyFindings[]): void {
-    const { files, log, dir } = this.#ports;
-    const identities = new Set<number>();
-    for (const copy of copies) {
-      // A database of an early release is older than any lost write, and may merely have another name now.
-      const lost = copy.type === "read" ? copy.missing.filter(({ identity }) => identity > 0) : [];
-      for (const { identity } of lost) identities.add(identity);
-      if (lost.length === 0) continue;
-      const notice = "has databases that the cluster has lost, which no erasure removes";
-      log.log("store", `${dir}/${copy.name} ${notice}${listOf(lost.map(({ name }) => name))}`);
-    }
-    const text = [...identities].join("\n");
-    if (text !== (readText(files, this.#lostPath) ?? "")) replaceText(files, this.#lostPath, text, "synced");
-  }
 }
 
 /** Returns the end of a log line that names databases. */
@@ -231,5 +214,11 @@ const isFile = ({ cause }: SavedCopy): boolean => savedCopyRules[cause].erasure 
 
 const mayBeAhead = ({ cause }: SavedCopy): boolean => savedCopyRules[cause].mayBeAhead;
 
-const needsErasure = (copy: CopyFindings, lost: ReadonlySet<number>): boolean =>
-  copy.type === "unreadable" || copy.isErasing || copy.missing.some(({ identity }) => !lost.has(identity));
+const damagedFiles: Doubt = { reason: "has the files of a damaged node, which can't be erased in part" };
+
+const corrupt = (fault: string): Doubt => ({ reason: `is corrupt, so it can't be erased in part: ${fault}` });
+
+const lackOfRoom = (sizeBytes: number, roomBytes: number): Doubt => ({
+  reason: `has dropped databases, and erasing them needs ${friendlySize(sizeBytes)} more of free disk space`,
+  roomBytes,
+});

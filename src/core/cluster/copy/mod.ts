@@ -1,6 +1,6 @@
 /** cluster/copy: owns this node's copy of the database, and the copies that the node saves before it gives one up. */
 
-export { CopyErasure, readErasures } from "./copy-erasure.ts";
+export { CopyErasure, doubtPrefix, readErasures } from "./copy-erasure.ts";
 export { CopyKeeper, type CopyStatus } from "./copy-keeper.ts";
 export { type CopyScope, isSameScope } from "./copy-scope.ts";
 export { type DamagePolicy, firstDamagePolicy, nextDamagePolicy, stopOnDamage } from "./damage-policy.ts";

@@ -1,7 +1,7 @@
 /**
  * The copies that a node keeps when it gives up its data, and the rules for each kind.
  *
- * A copy may have the only trace of acknowledged writes, so no copy ever replaces another, and only the operator or an erasure deletes
+ * A copy may have the only trace of acknowledged writes, so no copy ever replaces another, and only the operator deletes
  * one. `data-paths.ts` has the patterns of their names.
  */
 import { dataPaths, present } from "../../base/mod.ts";
@@ -15,10 +15,10 @@ interface SavedCopyRule {
    */
   readonly file: { readonly stem: string; readonly naming: "newest" | "checksum" } | null;
   /**
-   * `rewrite` takes the dropped databases out. `delete` is for files that can't be read reliably. `none` is for data that the node deletes
+   * `rewrite` takes the dropped databases out. `report` is for files that can't be read reliably. `none` is for data that the node deletes
    * anyway before it can complete an erasure.
    */
-  readonly erasure: "rewrite" | "delete" | "none";
+  readonly erasure: "rewrite" | "report" | "none";
   /** Whether the node may go on with the history of the copy, so that its checkpoint can be an earlier state of that copy. */
   readonly mayBeAhead: boolean;
 }
@@ -27,7 +27,7 @@ export const savedCopyRules = {
   replacement: { file: { stem: "replaced", naming: "newest" }, erasure: "rewrite", mayBeAhead: false },
   recovery: { file: { stem: "before-recovery", naming: "checksum" }, erasure: "rewrite", mayBeAhead: true },
   damage: { file: null, erasure: "none", mayBeAhead: false },
-  repair: { file: null, erasure: "delete", mayBeAhead: false },
+  repair: { file: null, erasure: "report", mayBeAhead: false },
 } as const satisfies Record<dataPaths.SaveCause, SavedCopyRule>;
 
 const chunkBytes = 1024 * 1024;

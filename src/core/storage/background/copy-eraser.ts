@@ -7,20 +7,16 @@
  */
 import { dataPaths } from "../../base/mod.ts";
 import { FileError, type FileHandle, isDiskFull } from "../../ports/mod.ts";
-import type { DatabaseCommand, DatabaseCommandReply } from "../../sql/request/mod.ts";
+import { type DatabaseCommand, type DatabaseCommandReply, nameHash } from "../../sql/request/mod.ts";
 import { type Sqlite, SqliteCrash, textRows } from "../../sql/sqlite/mod.ts";
 import { carryOut, DatabaseRows, DefaultDatabasePages, erasureState, pageCleaner } from "../databases/mod.ts";
 import { FilePages, RecordFile, WritableFilePages } from "../files/mod.ts";
-import { settingsOf } from "../log/mod.ts";
 import {
-  type CatalogEntry,
-  type CopyComparison,
   type CopyFindings,
   type CopyReply,
   type CopyTask,
   type DirPorts,
   databaseHeaderBytes,
-  deleteData,
   readDatabaseHeader,
   setRollbackJournal,
 } from "../work/mod.ts";
@@ -31,8 +27,16 @@ interface EraserPorts extends DirPorts {
 
 type Rewrite = Extract<CopyTask, { type: "rewrite" }>;
 
+interface CatalogEntry {
+  readonly name: string;
+  /** See `DatabaseIdentity`. */
+  readonly identity: number;
+}
+
 interface Catalog {
   readonly entries: readonly CatalogEntry[];
+  /** The rows of `sqlite_drops`. */
+  readonly drops: readonly { readonly hash: number; readonly identity: number }[];
   /** Whether the file still has pages of databases that were dropped in it. */
   readonly isErasing: boolean;
   readonly sizeBytes: number;
@@ -62,22 +66,12 @@ export class CopyEraser {
           return { type: "unfinished" };
         case "continue":
           return { type: this.#steps?.next().done === false ? "unfinished" : "done" };
-        case "delete":
-          this.#delete(task.name, task.form);
-          return { type: "done" };
       }
     } catch (error) {
       if (!(error instanceof FileError || error instanceof SqliteCrash)) throw error;
       if (isCorruption(error)) return { type: "corrupt", reason: error.message };
       return { type: isDiskFull(error) ? "disk-full" : "failed", reason: error.message };
     }
-  }
-
-  #delete(name: string, form: "file" | "directory"): void {
-    const { files, dir } = this.#ports;
-    if (form === "directory") deleteData(files, `${dir}/${name}`);
-    else files.remove(`${dir}/${name}`);
-    files.syncDir(dir);
   }
 
   /** Only this thread runs checkpoints, so the database file doesn't change while it is read. */
@@ -95,17 +89,15 @@ export class CopyEraser {
       sqlite.retire();
       return { type: "failed", reason: "the last checkpoint is incomplete" };
     }
-    const { base, index, settings } = file.value.record;
+    const { base, index } = file.value.record;
     const live = this.#readCatalog(sqlite, base);
     if (typeof live === "string") return { type: "failed", reason: live };
     const copies = read.map(({ name, stamp, catalog }): CopyFindings => {
       if (typeof catalog === "string") return { type: "unreadable", name, reason: catalog };
       const { isErasing, sizeBytes } = catalog;
-      return { type: "read", name, stamp, sizeBytes, missing: missingFrom(live, catalog), isErasing };
+      return { type: "read", name, stamp, sizeBytes, isErasing, ...missingFrom(live, catalog) };
     });
-    const erasure = (settings && settingsOf(settings).erasure) ?? null;
-    const comparison: CopyComparison = { index, erasure, isErasing: live.isErasing, copies };
-    return { type: "compared", comparison };
+    return { type: "compared", comparison: { index, copies } };
   }
 
   /** Returns the reason if the file is corrupt. Retires the instance. */
@@ -132,7 +124,7 @@ export class CopyEraser {
   }
 
   /** Leaves a copy alone that has changed since it was compared, because the next comparison covers it. */
-  *#rewrite(sqlite: Sqlite, { name, stamp, databases, hasRoom }: Rewrite): Generator<void, void> {
+  *#rewrite(sqlite: Sqlite, { name, stamp, databases }: Rewrite): Generator<void, void> {
     const { files, dir } = this.#ports;
     const path = `${dir}/${name}`;
     const draftPath = `${dir}/${dataPaths.erasureDraftFile}`;
@@ -140,14 +132,11 @@ export class CopyEraser {
     let draft: FileHandle | null = null;
     try {
       files.remove(draftPath);
-      // Without room for a draft, the copy itself becomes one. An interruption then loses it, but so would the only alternative.
-      if (!hasRoom) files.rename(path, draftPath);
-      const expected = this.#stampOf(name);
       draft = files.open(draftPath, "create");
-      if (hasRoom) yield* duplicate(files.open(path, "read"), draft);
+      yield* duplicate(files.open(path, "read"), draft);
       yield* dropDatabases(sqlite, draft, databases);
       yield* zeroUnusedBytes(draft);
-      if (this.#stampOf(name) === expected) files.rename(draftPath, path);
+      if (this.#stampOf(name) === stamp) files.rename(draftPath, path);
       files.syncDir(dir);
       sqlite.retire();
     } catch (error) {
@@ -160,7 +149,7 @@ export class CopyEraser {
   }
 }
 
-const noCatalog: Catalog = { entries: [], isErasing: false, sizeBytes: 0 };
+const noCatalog: Catalog = { entries: [], drops: [], isErasing: false, sizeBytes: 0 };
 
 /** A lack of memory says nothing about the file. */
 const isCorruption = (error: unknown): error is SqliteCrash =>
@@ -187,24 +176,39 @@ function catalogOf(sqlite: Sqlite, pages: DatabaseFile): Catalog {
   const snapshot = { view: 0, stamp: 1, pageSize, pageCount, readPage, pin() {}, release() {} };
   const connection = sqlite.openReader(snapshot, { foreignKeys: false });
   const rows = new DatabaseRows(connection);
+  const read = (sql: string): readonly (readonly string[])[] => {
+    const found = textRows(connection, sql);
+    if (!found.ok) throw new SqliteCrash(found.error.message);
+    return found.value;
+  };
   let catalog = noCatalog;
   if (rows.hasTable("sqlite_pages")) {
-    const found = textRows(connection, entriesSql);
-    if (!found.ok) throw new SqliteCrash(found.error.message);
-    const entries = found.value.map(([name = "", identity]) => ({ name, identity: Number(identity) || 0 }));
-    catalog = { entries, isErasing: erasureState(rows) !== null, sizeBytes: pageSize * pageCount };
+    const entries = read(entriesSql).map(([name = "", identity]) => ({ name, identity: Number(identity) || 0 }));
+    const dropRows = rows.hasTable("sqlite_drops") ? read("SELECT name_hash, identity FROM sqlite_drops") : [];
+    const drops = dropRows.map(([hash, identity]) => ({ hash: Number(hash), identity: Number(identity) }));
+    catalog = { entries, drops, isErasing: erasureState(rows) !== null, sizeBytes: pageSize * pageCount };
   }
   connection.close();
   return catalog;
 }
 
-/** Identities survive a rename, and differ between databases that have had the same name. Those of early releases have only a name. */
-function missingFrom(live: Catalog, copy: Catalog): readonly CatalogEntry[] {
+/**
+ * Identities survive a rename, and differ between databases that have had the same name. Those of early releases have only a name, so they
+ * count as dropped once that name is freed.
+ */
+function missingFrom(live: Catalog, copy: Catalog): Record<"dropped" | "unknown", readonly string[]> {
   const identities = new Set(live.entries.map(({ identity }) => identity));
   const earlyNames = new Set(live.entries.filter(({ identity }) => identity <= 0).map(({ name }) => name));
-  return copy.entries.filter(({ name, identity }) =>
-    identity === 0 ? !earlyNames.has(name) : !identities.has(identity),
-  );
+  const droppedIdentities = new Set(live.drops.map(({ identity }) => identity));
+  const freedEarlyNames = new Set(live.drops.filter(({ identity }) => identity <= 0).map(({ hash }) => hash));
+  const dropped: string[] = [];
+  const unknown: string[] = [];
+  for (const { name, identity } of copy.entries) {
+    if (identity === 0 ? earlyNames.has(name) : identities.has(identity)) continue;
+    const isDropped = identity === 0 ? freedEarlyNames.has(nameHash(name)) : droppedIdentities.has(identity);
+    (isDropped ? dropped : unknown).push(name);
+  }
+  return { dropped, unknown };
 }
 
 /** Closes `from`. */

@@ -1,5 +1,5 @@
 import { dataPaths, type LogIndex } from "../../base/mod.ts";
-import { clearFiles, FileError, type Files } from "../../ports/mod.ts";
+import { FileError, type Files } from "../../ports/mod.ts";
 
 /** A copy of the data that the node has given up. */
 export interface SavedCopy {
@@ -41,26 +41,13 @@ function pathsBelow(files: Files, dataDir: string, name: string): readonly strin
   }
 }
 
-/** Deletes every file that may have pages, in a data directory or in a saved copy of one. Throws FileError. */
-export function deleteData(files: Files, dir: string): void {
-  clearFiles(files, dir, ["log", "spare", "checkpoint", "image", "vote", "replacement", "saved", "local"], "delete");
-}
-
 /** Work on saved copies for the background thread (`CopyEraser`). */
 export type CopyTask =
   /** Compares the catalogs of these SQLite files with that of the last checkpoint. */
   | { readonly type: "compare"; readonly names: readonly string[] }
   /** Begins to take databases out of a file. Send `continue` for as long as the reply is `unfinished`. */
-  | {
-      readonly type: "rewrite";
-      readonly name: string;
-      readonly stamp: string;
-      readonly databases: readonly string[];
-      /** Whether the disk has room for a second file of its size. */
-      readonly hasRoom: boolean;
-    }
-  | { readonly type: "continue" }
-  | { readonly type: "delete"; readonly name: string; readonly form: "file" | "directory" };
+  | { readonly type: "rewrite"; readonly name: string; readonly stamp: string; readonly databases: readonly string[] }
+  | { readonly type: "continue" };
 
 export type CopyReply =
   | { readonly type: "compared"; readonly comparison: CopyComparison }
@@ -71,10 +58,6 @@ export type CopyReply =
 export interface CopyComparison {
   /** The last entry in the checkpoint. */
   readonly index: LogIndex;
-  /** `ClusterSettings.erasure` as of that entry. */
-  readonly erasure: LogIndex | null;
-  /** Whether a drop had not led to an erasure yet. */
-  readonly isErasing: boolean;
   readonly copies: readonly CopyFindings[];
 }
 
@@ -86,14 +69,10 @@ export type CopyFindings =
       /** Tells this file from a later one with the same name. */
       readonly stamp: string;
       readonly sizeBytes: number;
-      /** Its named databases that the checkpoint lacks. */
-      readonly missing: readonly CatalogEntry[];
+      /** The names that it has for databases which the cluster has dropped. */
+      readonly dropped: readonly string[];
+      /** The names of its databases that the cluster lacks without a record of their drop. */
+      readonly unknown: readonly string[];
       /** Whether it still has pages of databases that were dropped before it was saved. */
       readonly isErasing: boolean;
     };
-
-export interface CatalogEntry {
-  readonly name: string;
-  /** See `DatabaseIdentity`. */
-  readonly identity: number;
-}

@@ -5,8 +5,8 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 
 type Host = ConstructorParameters<typeof NodeErasure>[0];
 
-/** Returns what a leader that has completed the erasure `own` says about a member that has completed `through`. */
-function verdictOn(own: number, through: number): Promise<string | null> {
+/** Returns what a leader that has completed the erasure `own` says about a member that has completed `through`, or has that doubt. */
+async function verdictOn(own: number, through: number | string): Promise<unknown> {
   const files = new FaultyFiles();
   files.put("/data/erased", new TextEncoder().encode(`${own}\n`));
   let start = (): void => undefined;
@@ -16,23 +16,41 @@ function verdictOn(own: number, through: number): Promise<string | null> {
   const host = {
     cluster: { watch, others: [{ id: "till", address: "till:4002" }] },
     store: {
-      settings: { current: own === 0 ? {} : { erasure: own }, watch: () => undefined },
+      settings: { restarts: 0, current: own === 0 ? {} : { erasure: own }, watch: () => undefined },
+      history: { lastLoad: 0 },
       watchLoads: () => undefined,
     },
-    network: { call: async () => ({ type: "answered", value: { through } }) },
+    network: {
+      call: async () =>
+        typeof through === "string"
+          ? { type: "failed", error: { type: "refused", message: through } }
+          : { type: "answered", value: { through } },
+    },
   } as unknown as Host;
   const log = { log: () => undefined };
   const erasure = new NodeErasure(host, { ...ports, files, log, dir: "/data", stopping: AbortSignal.abort() });
   start();
-  return erasure.unfinished();
+  return (await erasure.verdicts())[1];
 }
 
+const pending = { type: "pending", reason: "node till is still erasing its files" };
+
 test.each([
-  { own: 40, through: 40, verdict: null },
-  { own: 0, through: 90, verdict: null },
-  { own: 40, through: 10, verdict: "node till is still erasing its files" },
+  {
+    own: 40,
+    through: "the saved copy x is corrupt",
+    verdict: { type: "doubt", reason: "on node till, the saved copy x is corrupt" },
+  },
+  { own: 40, through: 40, verdict: { type: "done" } },
+  { own: 0, through: 90, verdict: { type: "done" } },
+  {
+    own: 40,
+    through: "too many calls",
+    verdict: { type: "pending", reason: "node till at till:4002 does not answer" },
+  },
+  { own: 40, through: 10, verdict: pending },
   // The leader was restored, and the member still serves the lost history.
-  { own: 40, through: 90, verdict: "node till is still erasing its files" },
-])("a member at erasure $through, under a leader at $own: $verdict", async ({ own, through, verdict }) => {
-  expect(await verdictOn(own, through)).toBe(verdict);
+  { own: 40, through: 90, verdict: pending },
+])("a member at erasure $through, under a leader at $own: $verdict.type", async ({ own, through, verdict }) => {
+  expect(await verdictOn(own, through)).toEqual(verdict);
 });

@@ -59,10 +59,10 @@ async function findings(files: FaultyFiles): Promise<Extract<CopyFindings, { typ
 }
 
 /** Calls `between` before each step. */
-async function rewrite(files: FaultyFiles, hasRoom = true, between = (): void => undefined): Promise<CopyReply> {
+async function rewrite(files: FaultyFiles, between = (): void => undefined): Promise<CopyReply> {
   const { stamp } = await findings(files);
   const eraser = eraserOf(files);
-  let reply = await eraser.run({ type: "rewrite", name, stamp, databases: ["gone"], hasRoom });
+  let reply = await eraser.run({ type: "rewrite", name, stamp, databases: ["gone"] });
   while (reply.type === "unfinished") {
     between();
     reply = await eraser.run({ type: "continue" });
@@ -71,7 +71,7 @@ async function rewrite(files: FaultyFiles, hasRoom = true, between = (): void =>
 }
 
 async function expectErased(files: FaultyFiles): Promise<void> {
-  expect(await findings(files)).toMatchObject({ missing: [], isErasing: false });
+  expect(await findings(files)).toMatchObject({ dropped: [], unknown: [], isErasing: false });
   const text = Buffer.from(files.bytes(path)).toString("latin1");
   expect(text).not.toContain("SECRET");
   expect(text).toContain("public".repeat(100));
@@ -83,7 +83,7 @@ test("a power cut at any disk access leaves the old copy or the erased one", asy
     const cutLater = (): void => {
       files.failAt = Math.min(files.failAt, files.calls + calls);
     };
-    const { type } = await rewrite(files, true, cutLater);
+    const { type } = await rewrite(files, cutLater);
     isCut = type !== "done";
     expect(type).toBe(isCut ? "failed" : "done");
     const rng = new Prng(calls);
@@ -104,25 +104,22 @@ test("remains in the unused bytes of pages are erased too", async () => {
   await expectErased(files);
 });
 
-test("a full disk makes a draft impossible, but not a rewrite in place", async () => {
+test("a database is dropped only if the live record says so", async () => {
+  expect(await findings(diskWith(copy))).toMatchObject({ dropped: ["gone"], unknown: [] });
   const files = diskWith(copy);
-  await findings(files);
-  files.roomBytes = files.usedBytes();
-  expect(await rewrite(files)).toMatchObject({ type: "disk-full" });
-  expect(files.exists("/data/erasure.tmp")).toBe(false);
-  expect(await rewrite(files, false)).toEqual({ type: "done" });
-  await expectErased(files);
+  files.put("/data/db.sqlite", (await makeFiles()).live);
+  expect(await findings(files)).toMatchObject({ dropped: [], unknown: ["gone", "kept"] });
 });
 
 test("a rewrite doesn't bring back a copy that the operator deletes meanwhile", async () => {
   const files = diskWith(copy);
-  await rewrite(files, true, () => {
+  await rewrite(files, () => {
     if (files.exists("/data/erasure.tmp")) files.remove(path);
   });
   expect(files.list("/data").filter((one) => /replaced|erasure/.test(one))).toEqual([]);
 });
 
-test("a copy is erased in place, and not deleted, if the disk fills up while its draft is written", async () => {
+test("a copy for whose draft the disk has no room stays whole and in doubt, until there is room", async () => {
   const files = diskWith(copy);
   await findings(files);
   files.roomBytes = files.usedBytes();
@@ -142,6 +139,13 @@ test("a copy is erased in place, and not deleted, if the disk fills up while its
     dispatch: () => undefined,
   };
   const stopping = new AbortController().signal;
-  await new CopyErasure(host, { ...ports, files, log: { log: () => undefined }, dir: "/data", stopping }).erase(index);
+  const erasure = new CopyErasure(host, { ...ports, files, log: { log: () => undefined }, dir: "/data", stopping });
+  expect(await erasure.erase(index, index)).toBe(true);
+  expect([copy.equals(files.bytes(path)), files.exists("/data/erasure.tmp")]).toEqual([true, false]);
+  expect([erasure.doubt, erasure.hasGainedRoom]).toEqual([expect.stringContaining("free disk space"), false]);
+  files.roomBytes = host.roomBytes = Number.MAX_SAFE_INTEGER;
+  expect(erasure.hasGainedRoom).toBe(true);
+  while (!(await erasure.erase(index, index)));
+  expect(erasure.doubt).toBeNull();
   await expectErased(files);
 });
