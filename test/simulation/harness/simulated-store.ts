@@ -147,12 +147,13 @@ export class SimulatedStore {
       this.#sim.coverage.hit("store refuses to overwrite");
       return { status: 403, body: {} };
     }
-    this.objects.set(name, { bytes: body.slice(contentAt, contentEnd), updatedMs: this.#sim.nowMs, metadata });
+    const object = { bytes: body.slice(contentAt, contentEnd), updatedMs: this.#sim.nowMs, metadata };
+    this.objects.set(name, object);
     this.uploadedMs.set(name, this.#sim.nowMs);
     const level = /\/ltx\/(\d)\//.exec(name)?.[1];
     if (level !== undefined) this.#sim.coverage.hit(`file of level ${level} shipped`);
     this.#sim.detail("store", `has ${name}`);
-    return { status: 200, body: {} };
+    return { status: 200, body: describe(name, object) };
   }
 
   #list(prefix: string): Answer {
