@@ -14,7 +14,7 @@ test.each(runtimesFor("node"))(
   async (runtime) => {
     const tempDir = workspace();
     const [cpuFile, heapFile] = [join(tempDir, "run.cpuprofile"), join(tempDir, "run.heapsnapshot")];
-    const quick = await startNode(runtime);
+    const quick = await startNode(runtime, undefined, ["-http-pprof"]);
     const pprof = (rest: string): Promise<Response> => fetch(`${quick.url}/debug/pprof/${rest}`);
     expect(await (await pprof("profile?seconds=0.2")).json()).toMatchObject(cpuProfile);
     expect(heapSnapshot.test(await (await pprof("heap")).text())).toBe(true);

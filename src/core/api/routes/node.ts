@@ -158,7 +158,7 @@ const secondsMax = 300;
 const index = `Profiles of the main thread, which serves HTTP and runs Raft:
 
 ${path}/profile?seconds=30  what it does in that time; open it as a .cpuprofile in Chrome or VS Code
-${path}/heap                all objects of its heap, secrets too: for users with the permission "all" only.
+${path}/heap                all objects of its heap, secrets too: only with -http-pprof and the permission "all".
                                  Open it as a .heapsnapshot. The node stands still meanwhile
 ${path}/cmdline             the command line, with zeros between its words
 `;
@@ -183,6 +183,11 @@ export const pprof: ApiHandler = (c) => {
 
 /** `/debug/pprof/heap`: a snapshot of the heap. It contains passwords, requests and rows. */
 export const heap: ApiHandler = async (c) => {
+  if (c.var.config.servesHeap !== true)
+    return send(
+      c,
+      textError(404, "a heap snapshot contains the node's passwords and keys, so it needs the flag -http-pprof"),
+    );
   c.header("Content-Type", contentTypes.binary);
   return c.body(await c.var.service.heapProfile());
 };

@@ -162,7 +162,7 @@ test.each([
   ["/", 200, /profile\?seconds=30/],
   ["/cmdline", 200, /^quolite\0-fk$/],
   ["/symbol", 200, /^num_symbols: 0\n$/],
-  ["/heap", 200, /^\{\}$/],
+  ["/heap", 404, /needs the flag -http-pprof\n$/],
   ["/profile", 200, /^\{\}$/],
   ["/profile?seconds=0", 400, /^seconds must be above 0 and at most 300\n$/],
   ["/profile?seconds=x", 400, /^seconds must/],
