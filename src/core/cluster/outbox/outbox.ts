@@ -1,4 +1,4 @@
-import { friendlySize, type Hasher, logPhrase, messageOf, type Outcome } from "../../base/mod.ts";
+import { friendlySize, type Hasher, logPhrase, messageOf, type Outcome, withoutQuotedValues } from "../../base/mod.ts";
 import type { OutboxTarget } from "../../peers/wire/mod.ts";
 import type { AsyncFiles, Logger, RuntimePorts } from "../../ports/mod.ts";
 import type { OutboxCall, OutboxReply, OutboxStatus, RejectedRow } from "../../service/mod.ts";
@@ -69,7 +69,7 @@ export class Outbox {
   /** Begins to send what earlier processes have left. */
   constructor(options: OutboxOptions) {
     const { dir, files, ports, hasher, link, stopping, failed } = options;
-    const log = (text: string): void => options.log.log("outbox", logPhrase(text));
+    const log = (text: string): void => options.log.log("outbox", logPhrase(withoutQuotedValues(text)));
     const conditions = new Conditions(ports.timers);
     const disk = new OutboxDisk(files, dir, hasher);
     const keeper = new StoreKeeper({ disk, entropy: ports.entropy, log, changed: conditions.check });

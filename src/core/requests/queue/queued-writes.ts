@@ -1,4 +1,12 @@
-import { andThen, type DatabaseIdentity, freeBytes, logFields, logPhrase, memoryShare } from "../../base/mod.ts";
+import {
+  andThen,
+  type DatabaseIdentity,
+  freeBytes,
+  logFields,
+  logPhrase,
+  memoryShare,
+  withoutQuotedValues,
+} from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
@@ -402,7 +410,8 @@ export class QueuedWrites {
     const item = taken[positions[0] ?? 0];
     void andThen(item === undefined ? null : (this.#writer?.userOf(item.write.caller) ?? null), (user) => {
       const fields = logFields({ user, db: item?.write.database });
-      this.#log.log("queue", `queued write ${item?.sequenceNumber} failed:${fields} ${logPhrase(message)}${others}`);
+      const reason = logPhrase(withoutQuotedValues(message));
+      this.#log.log("queue", `queued write ${item?.sequenceNumber} failed:${fields} ${reason}${others}`);
     });
     this.#unloggedFailures = 0;
     this.#nextLogMs = nowMs + logIntervalMs;

@@ -146,6 +146,14 @@ describe("a queued write with `wait`", () => {
     expect(harness.metrics.http).toMatchObject({ queued_executions: 4, queued_executions_wait: 3 });
     expect(harness.metrics.http.queued_executions_rejected).toBe(2);
   });
+  test("the log doesn't repeat the string at which a queued write has a syntax error", async () => {
+    const harness = new Simulation();
+    const reply = harness.add("a", { wait: true });
+    await harness.run(60);
+    await harness.written({ [`near "'hunter2'": syntax error`]: [0] });
+    expect(await reply).toMatchObject({ error: expect.stringContaining("hunter2") });
+    expect(harness.log).toEqual([expect.stringMatching(/ failed: near \?: syntax error$/)]);
+  });
   test("an empty queued request with `wait` completes without writing a batch", async () => {
     const harness = new Simulation();
     const reply = harness.add("", { wait: true });
