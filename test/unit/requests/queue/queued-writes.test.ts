@@ -150,7 +150,7 @@ describe("a queued write with `wait`", () => {
     const harness = new Simulation();
     const reply = harness.add("a", { wait: true });
     await harness.run(60);
-    await harness.written({ [`near "'hunter2'": syntax error`]: [0] });
+    await harness.written({ "near \"'hunter2'\": syntax error": [0] });
     expect(await reply).toMatchObject({ error: expect.stringContaining("hunter2") });
     expect(harness.log).toEqual([expect.stringMatching(/ failed: near \?: syntax error$/)]);
   });
