@@ -21,7 +21,6 @@ export function leaseRoute(
 export async function leaseAnswer(response: Response): Promise<TextResponse> {
   const { status } = response;
   const text = (await response.text()).trim();
-  if (status === 404 && text === "") throw new Error("its version of quolite has no leases: upgrade it first");
   if (status >= 500 && !text.startsWith(protocolTexts.tooManyLeases)) throw new Error(text);
   return { status, text };
 }

@@ -113,7 +113,7 @@ test("a transaction in one named database doesn't wait for transactions in anoth
   await Promise.all(held);
 });
 
-test("open({ database }) requires an existing database, and rejects older nodes that would ignore the name", async () => {
+test("open({ database }) requires an existing database", async () => {
   const { db, fetch } = await opened("remote");
   expect(await codeOf(open({ url, fetch, database: "acme" }))).toBe("NO_SUCH_DATABASE");
   expect(await codeOf(open({ memory: true, database: "acme" }))).toBe("NO_SUCH_DATABASE");
@@ -121,7 +121,4 @@ test("open({ database }) requires an existing database, and rejects older nodes 
   const acme = await open({ url, fetch, database: "acme", schema: "CREATE TABLE notes(text)" });
   expect(await texts(acme)).toEqual([]);
   await acme.close();
-  const older = async (address: string, init: RequestInit): Promise<Response> =>
-    fetch(address.replace("/databases", "/unknown").replace("db=", "ignored="), init);
-  await expect(open({ url, database: "acme", fetch: older })).rejects.toThrow("without named databases");
 });

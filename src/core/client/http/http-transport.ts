@@ -52,9 +52,6 @@ const commandCodes: Readonly<Record<number, string>> = {
   409: "DATABASE_EXISTS",
   500: "OUTCOME_UNKNOWN",
 };
-/** Only nodes without named databases respond to this with 404. */
-const namesPath = "/databases?limit=1&level=none";
-const tooOld = "the nodes run a version of quolite without named databases: upgrade them first";
 
 const simpleRead: HranaRequest = { stmt: encodeStatement("SELECT 1", [], false) };
 
@@ -117,8 +114,6 @@ export class HttpTransport implements Transport {
   readonly #queues: Readonly<Record<RequestKind, ConcurrencyLimiter | null>>;
   readonly #timers: Pick<Timers, "after">;
   readonly #named: Named | null;
-  /** Resolves once a node has shown that it supports named databases. */
-  #supportsNames: Promise<void> | null = null;
   /** Whether visitors' requests may be passed on: the application allows it, or a node has shown that it has users. */
   #mayBeMounted: boolean;
 
@@ -157,24 +152,10 @@ export class HttpTransport implements Transport {
   #send<T>(exchange: Exchange<T>): Promise<T> {
     if (this.#named === null) return this.#sender.send(exchange);
     const path = withDatabase(exchange.path, this.#named.name);
-    return this.#named.root.#requireNames().then(() => this.#sender.send({ ...exchange, path }, this.#named?.name));
-  }
-
-  /** Rejects if the nodes are too old, because they would ignore the name and use the default database. */
-  #requireNames(): Promise<void> {
-    const ask = async (): Promise<void> => {
-      const response = await this.#sendPlain(namesPath);
-      if ("status" in response && response.status === 404) throw failure("FAILED", tooOld);
-    };
-    this.#supportsNames ??= ask().catch((error: unknown) => {
-      this.#supportsNames = null;
-      throw error;
-    });
-    return this.#supportsNames;
+    return this.#sender.send({ ...exchange, path }, this.#named.name);
   }
 
   async command(command: ClientCommand): Promise<void> {
-    await this.#requireNames();
     const limits = command.type === "drop" || command.limits === undefined ? undefined : limitsOverHttp(command.limits);
     const name = command.type === "change" ? command.newName : undefined;
     const from = command.type === "create" && command.from !== undefined ? `?from=${command.from}` : "";
@@ -196,10 +177,7 @@ export class HttpTransport implements Transport {
           body: JSON.stringify("body" in request ? request.body : undefined),
         }));
     if ("result" in response) return response.result;
-    throw tokenFailure(
-      response.status,
-      response.message.trim() || "the node runs a version of quolite without tokens: upgrade it first",
-    );
+    throw tokenFailure(response.status, response.message.trim());
   }
 
   async copyStatus(): Promise<CopyStatus> {

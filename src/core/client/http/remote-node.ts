@@ -81,8 +81,6 @@ const silenceError = (silentMs: number): Error => new Error(`no response for ${s
 export class RemoteNode {
   readonly url: string;
   readonly socket: NodeSocket;
-  /** Until this time the node is taken to run a release without idempotency keys. */
-  keylessUntilMs = Number.NEGATIVE_INFINITY;
   readonly #ports: WebPorts;
   readonly #nodes: () => readonly RemoteNode[];
   #lastResponseMs = Number.NEGATIVE_INFINITY;

@@ -21,7 +21,6 @@ import {
   ticketMs,
   ticketRequest,
   ticketSql,
-  tooOld,
   withDatabase,
   withKey,
 } from "../protocol/mod.ts";
@@ -36,8 +35,6 @@ import { isUnsent, sentOnce } from "./retry-rules.ts";
 const membersMs = { usual: 60_000, afterFailover: 1_000 };
 /** How much longer than for its ticket `open` waits for a member list that includes the read replicas. */
 const replicasMsMax = 50;
-/** How long an old node gets writes without keys before the client tries one again. */
-const keylessMs = 2_000;
 
 /** A request, and the function that reads its response. */
 export interface Exchange<T> {
@@ -223,10 +220,7 @@ export class Sender {
     idempotencyKey: IdempotencyKey,
     mayHaveRun: boolean,
   ): Promise<Attempt<T> | null> {
-    const { clock } = this.#ports;
     const { body = "", key } = exchange.keyed ?? {};
-    const mayFallBack = !mayHaveRun && key === undefined;
-    if (mayFallBack && clock.monotonicMs() < node.keylessUntilMs) return null;
     const init = { ...exchange.init, body: withKey(idempotencyKey, body) };
     const attempt = await this.#attemptAsUser(node, { ...exchange, init }, this.#acceptsKeys, false);
     if (attempt.type === "done") this.#acceptsKeys = true;
@@ -234,9 +228,7 @@ export class Sender {
     const { code, message } = attempt.error;
     if (code === "IDEMPOTENCY_UNSUPPORTED") {
       this.#acceptsKeys = false;
-      // A new node may refuse just this request's key, so the other writes keep theirs.
-      if (message === tooOld) node.keylessUntilMs = clock.monotonicMs() + keylessMs;
-      if (mayFallBack) return null;
+      if (!mayHaveRun && key === undefined) return null;
     }
     return mayHaveRun && !outcomeCodes.test(code) ? { type: "unsent", reason: message } : attempt;
   }

@@ -25,8 +25,6 @@ export type Attempt<T> =
 export type FailedAttempt = Exclude<Attempt<never>, { type: "done" }>;
 export type Unanswered = Exclude<FailedAttempt, { type: "refused" }>;
 
-/** The messages with which releases without idempotency keys refuse their envelope. */
-const unknownEnvelope = /^(?:stmt or batch is missing|requests must be a list|batch must be an object)$/;
 export const tooOld = "the node runs a version of quolite without idempotency keys: upgrade it first";
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
@@ -61,8 +59,6 @@ function attemptOfFailure(known: NodeFailure): Attempt<never> {
     return { type: "unsent", reason: message };
   if (code === "FAILED" && message === staleRead) return { type: "unsent", reason: message };
   if (code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
-  if (code === "INVALID_REQUEST" && unknownEnvelope.test(message))
-    return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));
   if (code === "INVALID_REQUEST" || code === "FAILED") return refused(failure("FAILED", message));
   return refused(statementFailure(known), true);
 }

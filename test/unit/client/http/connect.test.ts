@@ -62,8 +62,8 @@ async function client(url: string, members: readonly string[] = [], lasts?: true
   const keys: (readonly [string, number])[] = [];
   /** Requests for tickets have their own faults. */
   const tickets = { current: `${"a".repeat(22)}0`, asked: [] as string[], faults: new Map<string, Fault>() };
-  /** Nodes of a release without idempotency keys. */
-  const old = new Set<string>();
+  /** Nodes that refuse idempotency keys. */
+  const keyless = new Set<string>();
   const streams: { readonly at: string; send(event: object): void; end(): void; isOpen: boolean }[] = [];
   const fetch: Fetch = async (address, { body, signal, headers }) => {
     const { hostname, pathname } = new URL(address);
@@ -76,9 +76,9 @@ async function client(url: string, members: readonly string[] = [], lasts?: true
       return Response.json({ seq: time.nowMs() * 1000, ticket: tickets.current, lasts });
     }
     if (sent.once !== undefined) keys.push(sent.once);
-    const message = "stmt or batch is missing";
-    if (sent.once !== undefined && old.has(hostname))
-      return Response.json({ code: "INVALID_REQUEST", message, error: message }, { status: 400 });
+    const message = "this write can have no key";
+    if (sent.once !== undefined && keyless.has(hostname))
+      return Response.json({ code: "IDEMPOTENCY_UNSUPPORTED", message, error: message }, { status: 501 });
     const statement = `${hostname} ${requests[0].stmt?.sql ?? pathname}`;
     if (body !== undefined) seen.push(statement);
     const fault = faults.get(statement) ?? faults.get(hostname);
@@ -112,7 +112,7 @@ async function client(url: string, members: readonly string[] = [], lasts?: true
     await time.pass(60_000);
     return code;
   };
-  return { db, time, faults, seen, keys, tickets, old, streams, outcome };
+  return { db, time, faults, seen, keys, tickets, keyless, streams, outcome };
 }
 
 test.for<readonly [Fault, string]>([
@@ -128,13 +128,13 @@ test.for<readonly [Fault, string]>([
 ])(
   "after the fault %s, the client retries reads and idempotent writes on the next node; any other write ends as %s",
   async ([fault, code]) => {
-    for (const [sql, expected, isOld] of [
+    for (const [sql, expected, isKeyless] of [
       ["WITH t AS (SELECT 1) SELECT * FROM t", "done", true],
       ["DELETE FROM foo", "done", false],
       ["WITH t AS (SELECT 1) DELETE FROM foo RETURNING *", code, true],
     ] as const) {
-      const { db, faults, seen, old, outcome } = await client("http://a,http://b");
-      if (isOld) old.add("a");
+      const { db, faults, seen, keyless, outcome } = await client("http://a,http://b");
+      if (isKeyless) keyless.add("a");
       faults.set("a", fault);
       expect(await outcome(db.query(sql))).toBe(expected);
       expect(seen).toEqual(expected === "done" ? [`a ${sql}`, `b ${sql}`] : [`a ${sql}`]);
@@ -255,26 +255,26 @@ test.for(["refused", "no leader", 401] as const)(
   },
 );
 
-test("the client never retries a possibly applied write without its key on a node of an older release", async () => {
-  const { db, faults, seen, old, outcome } = await client("http://a,http://b,http://c");
+test("the client never retries a possibly applied write without its key on a node that refuses the key", async () => {
+  const { db, faults, seen, keyless, outcome } = await client("http://a,http://b,http://c");
   faults.set("a", "reset");
-  old.add("b");
+  keyless.add("b");
   expect(await outcome(db.execute("DELETE FROM foo"))).toBe("done");
   expect(seen).toEqual(["a DELETE FROM foo", "c DELETE FROM foo"]);
 });
 
-test("the client omits automatic idempotency keys for an older node for a while, and rejects explicit keys", async () => {
-  const { db, seen, keys, old, outcome } = await client("http://a");
-  old.add("a");
+test("the client omits an automatic idempotency key that a node refuses, and rejects explicit keys", async () => {
+  const { db, seen, keys, keyless, outcome } = await client("http://a");
+  keyless.add("a");
   for (const _ of [1, 2]) await db.execute("DELETE FROM foo");
   expect(await outcome(db.exec("DELETE FROM foo", { key: "own" }))).toBe("IDEMPOTENCY_UNSUPPORTED");
   await db.execute("DELETE FROM foo");
-  expect([seen.length, keys.map(([, seq]) => seq)]).toEqual([3, [0, undefined, 60_000_000]]);
+  expect([seen.length, keys.map(([, seq]) => seq)]).toEqual([3, [0, 1, undefined, 60_000_000]]);
 });
 
 test("the client doesn't resend an in-flight write without an idempotency key when its node goes down", async () => {
-  const { db, faults, seen, old, outcome } = await client("http://a,http://b");
-  old.add("a");
+  const { db, faults, seen, keyless, outcome } = await client("http://a,http://b");
+  keyless.add("a");
   faults.set("a DELETE FROM foo", "silent").set("a", "refused");
   expect(await outcome(db.execute("DELETE FROM foo"))).toBe("OUTCOME_UNKNOWN");
   expect(seen).toEqual(["a DELETE FROM foo"]);
