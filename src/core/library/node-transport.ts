@@ -105,7 +105,6 @@ type NodeRun = Pick<
   | "httpApp"
   | "isSuperseded"
   | "mayBeMounted"
-  | "restoring"
   | "runDirect"
 > & {
   readonly service: Pick<
@@ -204,11 +203,13 @@ export class NodeTransport implements Transport {
     return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization, isEmbedded: true };
   }
 
-  /** Makes a call at once, or after the restart or restore during which the node would refuse it. Waiting calls keep their order. */
+  /** Makes a call at once, or after the restart during which the node would refuse it. Waiting calls keep their order. */
   #whenServing<T>(signal: AbortSignal | null, call: () => T | Promise<T>): T | Promise<T> {
-    const restoring = this.#node.restarting() ?? this.#node.current.restoring();
-    if (restoring === null) return call();
-    return unlessAborted(signal ?? new AbortController().signal, restoring).then(() => this.#whenServing(signal, call));
+    const restarting = this.#node.restarting();
+    if (restarting === null) return call();
+    return unlessAborted(signal ?? new AbortController().signal, restarting).then(() =>
+      this.#whenServing(signal, call),
+    );
   }
 
   guard(): () => void {

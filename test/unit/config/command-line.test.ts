@@ -161,7 +161,7 @@ describe("help", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed.slice(0, 4)).toEqual(["node-id", "http-addr", "raft-addr", "join"]);
     expect(listed.sort()).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(116);
+    expect(listed).toHaveLength(117);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");

@@ -44,7 +44,6 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     isSuperseded: false,
     httpApp: unused,
     copyStatus: () => ({ hasLeader: false, ageMs: 0, problem: "no connection to the hub" }),
-    restoring: () => null,
     runDirect: () => null,
     mayBeMounted: false,
     ownerAuthorization: () => null,
