@@ -118,6 +118,7 @@ const elsewhere = /^(?:connection refused|leader not found|not leader|store not 
 
 const refusals = [
   "store not open",
+  "this node has no copy of the database yet",
   "leader not found",
   "not leader",
   "store not ready",

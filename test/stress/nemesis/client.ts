@@ -51,7 +51,7 @@ export class Laboratory {
 const unknowns = ["leadership lost", "whether this request was carried out is unknown", "but its answer is lost"];
 /** Documented refusals. They are definite unless one of the texts above is present. */
 const refusals =
-  /^(?:store not open|leader not found|not leader|store not ready|too many requests (?:in progress|under way)|timed out enqueuing operation|raft is already shutdown|context canceled|cancelled|too many large results are being streamed: try again later|stale read|no room for the log|the disk is full|ENOSPC|EIO: |failed to verify leader|dial tcp|read: connection|connect:|the connection was closed|no sign of life|no hello|no answer|the node is stopping)|i\/o timeout/i;
+  /^(?:store not open|this node has no copy of the database yet|leader not found|not leader|store not ready|too many requests (?:in progress|under way)|timed out enqueuing operation|raft is already shutdown|context canceled|cancelled|too many large results are being streamed: try again later|stale read|no room for the log|the disk is full|ENOSPC|EIO: |failed to verify leader|dial tcp|read: connection|connect:|the connection was closed|no sign of life|no hello|no answer|the node is stopping)|i\/o timeout/i;
 
 /** A client with one request at a time. */
 export class Client {
