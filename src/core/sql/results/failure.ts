@@ -82,10 +82,17 @@ export const leftOpenError: Failure = {
   needsSession: true,
 };
 
+/** The error for a retry whose first answer would have shown one database's data to the users of another. */
+export const answerWithheld: Failure = {
+  code: "ANSWER_LOST",
+  message: `this request was carried out, but ${protocolTexts.answerLost}: it ran before the database was copied, or returned rows after an ATTACH`,
+};
+
 /** Recovers the code of a failure that the log or another node has passed on as text, because those formats have no codes. */
 export function failureOfText(message: string, status = 500): Failure {
   if (message.endsWith(protocolTexts.unknownEnding)) return { code: "OUTCOME_UNKNOWN", message };
   if (message === protocolTexts.answerTooLong) return { code: "ANSWER_TOO_LONG", message };
+  if (message === answerWithheld.message) return answerWithheld;
   if (protocolTexts.lacksLeader(message)) return { code: "UNAVAILABLE", message };
   return { code: message.startsWith(protocolTexts.noSuchToken) ? "NO_SUCH_TOKEN" : codeOfStatus(status), message };
 }

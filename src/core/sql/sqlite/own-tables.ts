@@ -29,7 +29,7 @@ export const ownTables = {
   /** See `drop-record.ts`. `time` is in Unix ms. */
   sqlite_drops: `CREATE TABLE sqlite_drops(name_hash INTEGER, identity INTEGER, time INTEGER,
   PRIMARY KEY(name_hash, identity)) WITHOUT ROWID`,
-  /** `time` is in Unix seconds. `answer` is NULL if it was too long, and an LZ4 block if it is shorter than `size`. */
+  /** `time` is in Unix seconds. `answer` is NULL if it was too long or, with `size` 0, withheld. It is an LZ4 block if it is shorter than `size`. */
   sqlite_requests: `CREATE TABLE sqlite_requests(key BLOB PRIMARY KEY, seq INTEGER, digest INTEGER, time INTEGER,
   failed INTEGER, size INTEGER, answer BLOB) WITHOUT ROWID`,
   /** See `TokenRow`. In the row whose name is empty, `seal` is the epoch: a random number that changes whenever a token loses rights. */
