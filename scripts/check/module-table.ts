@@ -120,7 +120,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "storage/databases": {
-    modules: ["base", "sql/sqlite", "sql/request", "storage/files", "sql/results"],
+    modules: ["base", "sql/sqlite", "sql/request", "storage/files", "sql/results", "sql/words"],
     types: ["sql/executor", "sql/placement", "storage/pages"],
   },
   "storage/writer": {
@@ -169,6 +169,7 @@ export const table: Readonly<Record<string, Module>> = {
       "ports",
       "sql/extensions",
       "sql/sqlite",
+      "sql/request",
       "sql/vectors",
       "sql/words",
       "storage/pages",
@@ -180,7 +181,6 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/results",
       "storage/log",
     ],
-    types: ["sql/request"],
   },
   "storage/workers": {
     modules: [

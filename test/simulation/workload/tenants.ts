@@ -110,7 +110,7 @@ export class Tenants implements Workload {
   /** Checks that all databases are sound. Returns false if there was no answer, or while hidden copies are left to free or to merge. */
   async look(client: Client): Promise<boolean> {
     if (this.#tenants.length > 0) {
-      const marked = await client.query([["SELECT 1 FROM sqlite_sweeps WHERE id != 0"]]);
+      const marked = await client.query([["SELECT 1 FROM sqlite_sweeps WHERE id != 0 AND pgno >= 0"]]);
       if (marked.outcome !== "done" || rowsOf(marked.results[0], "the list of sweeps").length > 0) return false;
     }
     for (const { name } of [...this.#tenants, ...this.#copies.filter(({ isBeingDropped }) => !isBeingDropped)])

@@ -46,8 +46,17 @@ export type TokenCommand =
  */
 export type DatabaseCommand =
   | TokenCommand
-  /** With `from`, creates a copy-on-write copy that shares that database's pages and inherits its limits. */
-  | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
+  /**
+   * With `from`, creates a copy-on-write copy that shares that database's pages and inherits its limits. With `after`, which is 0 at first,
+   * it takes only one step of the cleaning that such a copy may need.
+   */
+  | {
+      readonly type: "create";
+      readonly name: string;
+      readonly from?: string;
+      readonly limits?: LimitChanges;
+      readonly after?: number;
+    }
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
   | { readonly type: "drop"; readonly name: string }
   /** Deletes the stored content of a database's free pages: of all of them, or in one step, of some that follow the page `after`. */
@@ -76,7 +85,7 @@ export interface DatabaseCommandReply {
   readonly needsErasure?: true;
   /** Present if a client waits for the erasure. */
   readonly isUrgent?: true;
-  /** The `after` of the next step of a `release`, unless this one was the last. */
+  /** The `after` of the next step of a `release` or a copy, unless this one was the last. */
   readonly after?: number;
   /** Present if a token was added. */
   readonly hasNewToken?: true;

@@ -88,6 +88,7 @@ export {
   limitRules,
   limitsOverHttp,
   parseDatabaseCommand,
+  unknownCommand,
 } from "./parse-database-command.ts";
 export {
   type BatchPart,

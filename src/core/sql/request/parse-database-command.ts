@@ -35,7 +35,7 @@ export const limitsOverHttp = (limits: LimitChanges): JsonObject =>
 
 /** The members of each command besides `type`. */
 const membersByType = new Map<unknown, readonly string[]>([
-  ["create", ["name", "from", "limits"]],
+  ["create", ["name", "from", "limits", "after"]],
   ["change", ["name", "newName", "limits"]],
   ["drop", ["name"]],
   ["release", ["name", "after"]],
@@ -54,7 +54,7 @@ export function parseDatabaseCommand(body: Uint8Array): Outcome<ParsedCommand> {
   return parsed.ok && fault === null ? done(parsed.value as ParsedCommand) : failed(fault ?? unknownCommand);
 }
 
-const unknownCommand = "unknown operation on databases";
+export const unknownCommand = "unknown operation on databases";
 
 function commandError(command: JsonObject): string | null {
   const { type, token, db, ...others } = command;

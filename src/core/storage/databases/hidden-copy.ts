@@ -3,8 +3,8 @@
  * `sweep.ts`), so that any release frees it if the transaction never finishes. Its `settings` have the identity of the original, and the
  * number of pieces that it has taken.
  */
-import { copyEntry } from "./catalogue.ts";
 import { type DatabaseRows, hasOwnPages, type StoredDatabase } from "./database-rows.ts";
+import { copyEntry } from "./entries.ts";
 import { freeAtOnce, handOver, mergeOnly } from "./sweep.ts";
 
 /** Copies a database for the transaction with this key. That may give the original another ID. */

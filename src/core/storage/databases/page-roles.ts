@@ -10,7 +10,7 @@ import type { PageSource } from "../pages/mod.ts";
 import { addLinks, hasPointerMaps, isPointerMap, type Link, pgnoBytes, usableBytesIn } from "./btree-pages.ts";
 import { unusable } from "./database-rows.ts";
 import { uint32At } from "./packed-page.ts";
-import { clearTreeSlack, firstTrunkIn, forEachLeaf, trunkEnd } from "./unused-bytes.ts";
+import { clearUnusedBytes, firstTrunkIn, forEachLeaf, trunkEnd } from "./unused-bytes.ts";
 
 /** The role of an overflow page is the number of bytes in its chain from that page on, which lies between `tree` and the others. */
 const Role = { tree: 0, pointerMap: 0xffff_fffd, trunk: 0xffff_fffe, free: 0xffff_ffff } as const;
@@ -30,7 +30,7 @@ type TakePage = (pgno: number, page: Uint8Array) => void;
 
 /** Zeroes the bytes of a page that hold no live data. */
 export function cleanPage(pgno: number, page: Uint8Array, role: number, usableBytes: number): void {
-  if (role === Role.tree) clearTreeSlack(pgno, page);
+  if (role === Role.tree) clearUnusedBytes(pgno, page, usableBytes);
   else if (role === Role.free) page.fill(0);
   else if (role === Role.trunk) page.fill(0, trunkEnd(page));
   else if (pgnoBytes + role < usableBytes) page.fill(0, pgnoBytes + role);

@@ -49,10 +49,10 @@ export function markForSweep(rows: DatabaseRows, id: number, cause = 0): void {
 
 const unmark = (rows: DatabaseRows, id: number): void => rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);
 
-/** Marks the entries of all loads for sweeping, except the `running` ones. */
+/** Marks the entries of all loads for sweeping, except the `running` ones. Negative keys belong to `clean-copies.ts`. */
 export function abandonLoads(rows: DatabaseRows, running: readonly number[]): void {
   const sql =
-    "UPDATE OR REPLACE sqlite_sweeps SET id = -id, pgno = ?2 WHERE id < 0 AND pgno NOT IN (SELECT value FROM json_each(?1))";
+    "UPDATE OR REPLACE sqlite_sweeps SET id = -id, pgno = ?2 WHERE id < 0 AND pgno >= 0 AND pgno NOT IN (SELECT value FROM json_each(?1))";
   rows.run(sql, JSON.stringify(running), mergeOnly);
 }
 

@@ -10,7 +10,9 @@ const lookupsPerRow = 32;
 const pagesPerRelease = 256;
 const storedSql = `SELECT json_group_array(value) FROM json_each(?2)
   WHERE EXISTS(SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "value")})`;
-const nextSql = "SELECT id, name IS NOT NULL FROM sqlite_databases WHERE base = ?1 AND id > ?2 ORDER BY id LIMIT 1";
+/** A version in `clean-copies.ts` has no name, but needs its pages like a database. */
+const nextSql = `SELECT id, name IS NOT NULL OR EXISTS(SELECT 1 FROM sqlite_sweeps WHERE id = -entry.id AND pgno < 0)
+  FROM sqlite_databases AS entry WHERE base = ?1 AND id > ?2 ORDER BY id LIMIT 1`;
 const decoder = new TextDecoder();
 
 const filtered = (pgnos: ReadonlySet<number>, isKept: (pgno: number) => boolean): ReadonlySet<number> =>
@@ -72,14 +74,14 @@ export function* unreadPages(
     const wanted = filtered(readers.pgnos, (pgno) => unread.has(pgno));
     const entry = rows.first(nextSql, [readers.base, readers.after], (row) => ({
       id: row.columnNumber(0),
-      isNamed: row.columnNumber(1) === 1,
+      isReader: row.columnNumber(1) === 1,
     }));
     if (entry === null || wanted.size === 0) continue;
     const cost = Math.ceil(wanted.size / lookupsPerRow);
     const own = storedBy(rows, entry.id, wanted);
     const passed = filtered(wanted, (pgno) => !own.has(pgno));
     waiting.push({ base: readers.base, after: entry.id, pgnos: wanted });
-    if (!entry.isNamed) {
+    if (!entry.isReader) {
       waiting.push({ base: entry.id, after: entry.id, pgnos: passed });
       yield cost;
       continue;

@@ -5,7 +5,7 @@
  */
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
-import { isPointerMap, PageType, pointerEntryBytes } from "./btree-pages.ts";
+import { forEachCell, isPointerMap, PageType, pointerEntryBytes, usableBytesIn } from "./btree-pages.ts";
 import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
 
 const interiorTypes: readonly number[] = [PageType.indexInterior, PageType.tableInterior];
@@ -15,6 +15,7 @@ const mapTypeMax = 5;
 /** Even the smallest page has entries up to here. */
 const mapBytesChecked = 480;
 const freeblockHeadBytes = 4;
+const fragmentBytesAt = 7;
 const trunkHeadBytes = 8;
 const firstTrunkAt = 32;
 
@@ -29,7 +30,7 @@ const mayBeLinked = (pgno: number, page: Uint8Array, pageCount: number): boolean
   pgno > 1 && pageCount >= ((page[0] ?? 0) - 1) * 2 ** 24;
 
 /** Zeroes the gap and the freeblocks of a page that has the type of a B-tree page. */
-export function clearTreeSlack(pgno: number, page: Uint8Array): void {
+function clearTreeSlack(pgno: number, page: Uint8Array): void {
   const header = pgno === 1 ? fileHeaderBytes : 0;
   const type = page[header] ?? 0;
   const isInterior = interiorTypes.includes(type);
@@ -44,6 +45,31 @@ export function clearTreeSlack(pgno: number, page: Uint8Array): void {
     if (used < at + freeblockHeadBytes || used > page.length) return;
     page.fill(0, at + freeblockHeadBytes, used);
   }
+}
+
+/**
+ * Like `clearTreeSlack`, and also zeroes the fragments: up to 3 bytes that remain of a deleted cell when a shorter one takes its place.
+ * Finding them means parsing every cell, so writes leave them in place, and only pages that leave the node or are scrubbed lose them.
+ */
+export function clearUnusedBytes(pgno: number, page: Uint8Array, usableBytes: number): void {
+  clearTreeSlack(pgno, page);
+  const header = pgno === 1 ? fileHeaderBytes : 0;
+  const fragmentBytes = page[header + fragmentBytesAt] ?? 0;
+  if (fragmentBytes === 0) return;
+  const used: [start: number, end: number][] = [[usableBytes, usableBytes]];
+  if (!forEachCell(pgno, page, usableBytes, (start, end) => used.push([start, end]))) return;
+  for (let at = uint16At(page, header + 1), last = 0; at > last; last = at, at = uint16At(page, at))
+    used.push([at, at + uint16At(page, at + 2)]);
+  const gaps: typeof used = [];
+  let covered = uint16At(page, header + 5) || 65_536;
+  for (const [start, end] of used.sort(([one], [other]) => one - other)) {
+    if (start < covered) return;
+    if (start > covered) gaps.push([covered, start]);
+    covered = end;
+  }
+  // A corrupt page stays as it is, because a repair may need its bytes.
+  if (gaps.reduce((sum, [start, end]) => sum + end - start, 0) !== fragmentBytes) return;
+  for (const [start, end] of gaps) page.fill(0, start, end);
 }
 
 /** A pointer map of `auto_vacuum` may begin with the same byte as an interior page. */
@@ -91,7 +117,8 @@ export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array)
   return (pgno, page) => {
     if (trunks.has(pgno)) page.fill(0, trunkEnd(page));
     else if (((leaves[pgno >>> 3] ?? 0) >> (pgno & 7)) & 1) page.fill(0);
-    else if (!isPointerMap(pgno, firstPage) && !mayBeLinked(pgno, page, pageCount)) clearTreeSlack(pgno, page);
+    else if (!isPointerMap(pgno, firstPage) && !mayBeLinked(pgno, page, pageCount))
+      clearUnusedBytes(pgno, page, usableBytesIn(firstPage));
   };
 }
 
