@@ -4,7 +4,7 @@ export type { AwsKeys } from "./aws-signature.ts";
 export { FileStore } from "./file-store.ts";
 export { GcsStore } from "./gcs-store.ts";
 export { type GoogleAddresses, GoogleCredentials, parseServiceAccount } from "./google-credentials.ts";
-export type { ObjectBody, ObjectInfo, ObjectStore, PutOptions, StorePorts } from "./object-store.ts";
+export type { ObjectBody, ObjectHead, ObjectInfo, ObjectStore, PutOptions, StorePorts } from "./object-store.ts";
 export { S3Store } from "./s3-store.ts";
 export { isScratch } from "./scratch-files.ts";
 export { type OpenedBucket, objectError, openGcs, openS3, type StoreSources } from "./store-sources.ts";

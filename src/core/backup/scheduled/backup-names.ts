@@ -19,7 +19,10 @@ function split(key: string): readonly [dir: string, name: string] {
 export function hasReservedName({ key, id }: BackupPlace): boolean {
   const name = split(key)[1].toLowerCase();
   const inDirectories = [idFile, `${idFile}.tmp`, probeFile].map((own) => own.toLowerCase());
-  return name === orderFile || (id.type === "file" && (inDirectories.includes(name) || isScratch(name)));
+  return (
+    /^quolite-(?:backup-order$|backup-ancestors|about-)/.test(name) ||
+    (id.type === "file" && (inDirectories.includes(name) || isScratch(name)))
+  );
 }
 
 /** Prefixes the last segment of a key with a timestamp: `a/20260105103000_b`. Skips names that are `taken`. */
