@@ -19,7 +19,7 @@ const schema = `
   WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000)
     INSERT INTO event SELECT i, hex(randomblob(8)), randomblob(2000) FROM n;
   INSERT INTO account SELECT id, 1000 FROM event LIMIT 100`;
-const backupKinds = ["", "compress", "fmt=sql", "vacuum"];
+const backupKinds = ["", "compress", "fmt=sql&db=(default)", "vacuum"];
 
 const anyWord = (): string => `word${randomInt(5_000)}`;
 

@@ -1,8 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
-import { apiUrl, database, inDatabase, NoResponse, send } from "../client/connection.ts";
-import { may } from "../client/session.ts";
+import { defaultDatabase } from "../../core/client/protocol/mod.ts";
+import { apiUrl, database, inDatabase, NoResponse, Refusal, send } from "../client/connection.ts";
+import { may, session } from "../client/session.ts";
 import { resultsOf, succeeded, unknownOutcome } from "../client/statements.ts";
 import { type Backup, backupFile, takeBackup } from "../files/chosen-file.ts";
 import { useAction } from "../parts/action.ts";
@@ -20,7 +21,10 @@ const formats = { "fmt=binary": "SQLite file", vacuum: "SQLite file without empt
 export function Backups(): VNode {
   const format = useSignal("fmt=binary");
   const isCompressed = useSignal(false);
-  const name = `${database ?? "backup"}.${format.value === "fmt=sql" ? "sql" : "sqlite"}${isCompressed.value ? ".gz" : ""}`;
+  const isSql = format.value === "fmt=sql";
+  const name = `${database ?? "backup"}.${isSql ? "sql" : "sqlite"}${isCompressed.value ? ".gz" : ""}`;
+  const isDefaultDump = isSql && database === null && [undefined, defaultDatabase].includes(session.value?.database);
+  const path = `db/backup?${format.value}${isCompressed.value ? "&compress" : ""}`;
   return (
     <>
       <h2>Backup{database !== null && ` of ${database}`}</h2>
@@ -51,7 +55,7 @@ export function Backups(): VNode {
             <a
               class="plain"
               download={name}
-              href={apiUrl.value + inDatabase(`db/backup?${format.value}${isCompressed.value ? "&compress" : ""}`)}
+              href={apiUrl.value + inDatabase(path, isDefaultDump ? defaultDatabase : database)}
             >
               Download
             </a>
@@ -63,6 +67,7 @@ export function Backups(): VNode {
           </FileButton>
         )}
       </p>
+      {isDefaultDump && <p>SQL text holds only the default database. A SQLite file also holds any named ones.</p>}
     </>
   );
 }
@@ -76,6 +81,8 @@ async function restore({ file }: Backup): Promise<void> {
     succeeded(resultsOf(JSON.parse((await response.text()) || "{}")));
     return response.headers.get("X-Quolite-Warning");
   }).catch((error) => {
+    // A statement's error comes in the usual JSON.
+    if (error instanceof Refusal && error.message.startsWith("{")) succeeded(resultsOf(JSON.parse(error.message)));
     throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   });
   close();

@@ -258,7 +258,10 @@ test("a backup of a named database is a plain SQLite file, and a load leaves the
   expect(await load("", plain)).toMatch(/^409 this file would replace all named databases/);
   for (const name of ["books-copy", "dumped", "shelf"])
     expect(await run(name, "SELECT count(*) FROM t")).toEqual([[1000]]);
-  expect(String(await download("fmt=sql"))).not.toContain("sqlite_");
+  expect(String(await download("fmt=sql&db=(default)"))).toMatch(/^(?!.*sqlite_).*COMMIT/s);
+  for (const path of ["/db/backup?fmt=sql", "/dump", "/dump?preserve_row_ids=true", "/dev/books/dump?db=(default)"])
+    expect(await ask(node, path), path).toMatchObject({ status: 400, text: expect.stringContaining("db=(default)") });
+  expect((await ask(node, "/dump?db=(default)")).status).toBe(200);
 });
 
 variant(

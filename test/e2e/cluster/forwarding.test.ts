@@ -115,6 +115,13 @@ describe("requests that need the leader", () => {
     expect(await numberOf(leader, count)).toBe(rows);
     const broken = await ask(other, "/db/load", { method: "POST", body: packed.subarray(0, -20) });
     expect([broken.status, broken.text]).toEqual([400, expect.stringMatching(/^the gzip data is damaged/)]);
+    // The leader streams a long error.
+    for (const table of ["missing", "x".repeat(2_000_000)]) {
+      const failed = await ask(other, "/db/load", { method: "POST", body: `DELETE FROM ${table}` });
+      expect([failed.status, failed.text.includes(`no such table: ${table}`)]).toEqual([400, true]);
+    }
+    const unknown = await ask(follower, "/db/backup?fmt=sql&tables=missing");
+    expect([unknown.status, unknown.text]).toEqual([400, expect.stringContaining("no such table")]);
     const booted = await ask(follower, "/boot", { method: "POST", body: backup });
     expect([booted.status, booted.text]).toEqual([503, expect.stringMatching(/^not leader: .* use \/db\/load/)]);
   });

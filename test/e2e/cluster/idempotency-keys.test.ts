@@ -252,7 +252,7 @@ describe("Idempotency-Key", () => {
       expect(events).toMatch(/^(?!.*sqlite_requests).*UPDATE/s);
       for (const path of [
         "/db/tables?",
-        "/db/backup?fmt=sql&",
+        `/db/backup?fmt=sql&${query === "" ? "db=(default)" : ""}`,
         "/db/query?q=SELECT+*+FROM+sqlite_master&",
         "/db/query?q=PRAGMA+table_list&",
       ])

@@ -81,7 +81,7 @@ test("the audit log records who changed databases and members, and contains no s
     "DELETE /databases/globex 401 user=reader outcome=refused",
     "GET /db/backup 200 user=ada%0Al db=globex outcome=started",
     "GET /db/backup 200 user=ada%0Al db=globex outcome=ok",
-    "POST /db/load 200 user=ada%0Al outcome=error",
+    "POST /db/load 400 user=ada%0Al outcome=error",
     "POST /boot 401 outcome=refused",
     "POST /databases/REDACTED 400 user=ada%0Al outcome=refused",
     "DELETE /databases/REDACTED 400 user=ada%0Al outcome=refused",

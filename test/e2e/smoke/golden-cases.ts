@@ -180,6 +180,7 @@ export const goldenCases: readonly GoldenCase[] = [
     name: "38, on a real store",
     path: "/db/load",
     body: "SELECT",
+    status: 400,
     answer: `{"results":[{"error":"incomplete input"}]}`,
   },
   { name: "39", path: "/db/query?q=", body: null, status: 400, answer: "query parameter not set\n" },

@@ -149,8 +149,7 @@ async function differences(subject: Subject): Promise<string[]> {
   }
   for (const name of pragmas) await read(statements.pragma(name), !ofTheNode.includes(name));
 
-  const db = subject.name === null ? "" : `&db=${subject.name}`;
-  const dump = await (await subject.send(`/db/backup?fmt=sql${db}`)).text();
+  const dump = await (await subject.send(`/db/backup?fmt=sql&db=${subject.name ?? "(default)"}`)).text();
   const copy = `copy-of-${subject.name}`;
   await subject.send(`/databases/${copy}`, { method: "POST" });
   const loaded = await subject.send(`/db/load?db=${copy}`, { method: "POST", body: dump });

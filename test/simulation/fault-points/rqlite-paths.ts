@@ -22,7 +22,8 @@ import { importedFile } from "./workloads.ts";
 export function verdictsOf(reply: HttpReply, count: number): { whole: Verdict; each: Verdict[] } {
   const forAll = (whole: Verdict) => ({ whole, each: Array(count).fill(whole) });
   if (reply.type !== "answer") return forAll(unanswered);
-  if (reply.status >= 300) return forAll(verdictOf(textOf(reply)));
+  // A failed load has the usual body.
+  if (reply.status >= 300 && !textOf(reply).startsWith('{"results":')) return forAll(verdictOf(textOf(reply)));
   const { results, error }: { results?: RqliteResult[]; error?: string } = JSON.parse(textOf(reply) || "{}");
   if (error !== undefined || !results?.length) return forAll(verdictOf(error));
   const each = Array.from({ length: count }, (_, at) =>

@@ -8,7 +8,7 @@ import { isShadowTable, isUnreported } from "./differences.ts";
 import { PlainConnection, putFile, sqlite } from "./plain-sqlite.ts";
 import { answerOf, post, query } from "./rqlite-paths.ts";
 import { schemaQuery, views } from "./statements.ts";
-import type { Path, Step } from "./step.ts";
+import { defaultDatabase, type Path, type Step } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
 
 /** Returns queries for the rows of all tables that are not omitted. */
@@ -47,7 +47,8 @@ async function checkDump(world: World, { database }: Step, rng: Rng): Promise<vo
     "SELECT rowid FROM f('p')",
     "PRAGMA integrity_check",
   ];
-  const dump = await cluster.fetch(rng, urlOf("/db/backup", database, "fmt=sql"), { method: "GET" });
+  const target = urlOf("/db/backup", database, "fmt=sql", database === defaultDatabase && "db=(default)");
+  const dump = await cluster.fetch(rng, target, { method: "GET" });
   if (!world.has("named databases")) {
     using copy = new PlainConnection(":memory:");
     copy.db.exec(`${dump}`);

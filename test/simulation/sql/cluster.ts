@@ -95,7 +95,10 @@ export abstract class Cluster<Node extends ClusterNode = ClusterNode> {
   /** Sends a request to any node, and returns the body of the response, whose status must be a success. */
   async fetch(rng: Rng, target: string, call: Call = {}): Promise<Buffer<ArrayBuffer>> {
     const reply = await this.send(rng.pick(this.nodes), target, call);
-    if (reply.type === "answer" && reply.status < 300) return Buffer.from(reply.body);
+    // A load reports a statement's error in its status too.
+    const failsStatement = target.startsWith("/db/load") && /^\{"results":\[\{"error":/.test(textOf(reply));
+    if (reply.type === "answer" && (failsStatement ? reply.status === 400 : reply.status < 300))
+      return Buffer.from(reply.body);
     throw new Violation("a healthy cluster serves every request", `${target}: ${reply.type} ${textOf(reply)}`);
   }
 

@@ -76,7 +76,7 @@ export class Images implements Workload {
   async #backup(client: Client): Promise<void> {
     const { rng, context } = client;
     const how = rng.pick(["", "fmt=delete", "vacuum", "fmt=sql"]);
-    const target = `/db/backup${how === "" ? "" : `?${how}`}`;
+    const target = `/db/backup${how === "" ? "" : `?${how}`}${how === "fmt=sql" ? "&db=(default)" : ""}`;
     const reply = await client.send({ method: "GET", target, pauseMs: rng.pick([0, 0, 50]), waitMsMax: 20_000 });
     if (reply.type !== "answer" || reply.status !== 200) return;
     const { audits } = this.#source;

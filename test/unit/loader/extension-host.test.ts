@@ -84,7 +84,7 @@ describe("a virtual table with shadow tables", async () => {
 
   test("a dump with an extension's virtual table can be loaded with or without the extension", async () => {
     const { writer } = database(sqlite, schema);
-    const dump = new SqlDump(writer, []);
+    const dump = new SqlDump(writer, { tables: [] });
     const step = dump.next(1e6);
     dump.close();
     writer.close();

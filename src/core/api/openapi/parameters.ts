@@ -1,5 +1,5 @@
 /** Parameters of URLs and headers. A key is the parameter's name, with a suffix where one name has several meanings. */
-import { type JsonObject, resultLimitMax } from "../../base/mod.ts";
+import { type JsonObject, protocolTexts, resultLimitMax } from "../../base/mod.ts";
 import { statementSorts } from "../../sql/statistics/mod.ts";
 import { boolean, choice, databaseName, integer, listOf, number, type Schema, string } from "./schemas.ts";
 
@@ -26,6 +26,10 @@ const prefix = { ...string, pattern: "^[a-z0-9_-]{0,64}$" };
 
 export const parameters = {
   db: query(databaseName, "The named database. If omitted, the default database or the one the user is bound to."),
+  "db.dump": query(
+    { anyOf: [databaseName, choice(protocolTexts.defaultDatabase)] },
+    "The named database, or for SQL text `(default)`. A dump needs one of them if there are named databases, whereas a file then holds them all.",
+  ),
   q: needed(query(sql, "An SQL text.")),
   transaction: flag("Runs all statements or none."),
   tx,

@@ -1,11 +1,12 @@
 /** Routes for the database as a whole: backups, loads and checkpoints. */
 
-import { isBytes, protocolTexts } from "../../base/mod.ts";
-import { gzip, reported } from "../../base/streams/mod.ts";
-import { choiceOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
+import { done, failed, isBytes, messageOf, type Outcome, protocolTexts } from "../../base/mod.ts";
+import { gzip, peek, reported } from "../../base/streams/mod.ts";
+import { choiceOf, kindOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
+  type ApiResponse,
   beginsAsSqlite,
   contentTypes,
   emptyEnvelope,
@@ -27,19 +28,56 @@ import {
 } from "../http/mod.ts";
 import { loadWarning, needsCheck } from "./load-warning.ts";
 
+const { defaultDatabase, notDumped, partialDumpStart } = protocolTexts;
+const decoder = new TextDecoder();
+
+const lacksNamedDatabases = textError(
+  400,
+  `a SQL dump holds one database, but this cluster has named ones. Choose one with db=NAME or db=${defaultDatabase} (in the shell: .use NAME or .use ${defaultDatabase}), or take a backup as a file, which holds all of them`,
+);
+
+/** Refuses `db=(default)` where it can't be honoured. `isSql` is false for a database file. */
+function defaultRefusal({ var: { parameters } }: ApiContext, isSql: boolean): ApiResponse | null {
+  if (!parameters.namesDefault) return null;
+  if (parameters.database !== null)
+    return textError(400, `db=${defaultDatabase} can't be used, because this request is for ${parameters.database}`);
+  const cause = "the default database's file contains all named databases";
+  return isSql ? null : textError(400, `db=${defaultDatabase} works only with SQL text, because ${cause}: omit db`);
+}
+
+/** Fails if a dump that names no database says that it lacks some. Only the dump can tell, because this node's copy may be behind. */
+async function wholeDump(dump: ReadableStream<Uint8Array>): Promise<Outcome<ReadableStream<Uint8Array>, ApiResponse>> {
+  try {
+    const { head, whole } = await peek(dump.getReader(), partialDumpStart.length);
+    if (decoder.decode(head.subarray(0, partialDumpStart.length)) !== partialDumpStart) return done(whole);
+    whole.cancel().catch(() => undefined);
+    return failed(lacksNamedDatabases);
+  } catch (error) {
+    return failed(textError(500, messageOf(error)));
+  }
+}
+
 /** `/db/backup`: streams the database, as a file or as SQL text. */
 export const backup: ApiHandler = async (c) => {
   const { service, parameters, caller } = c.var;
   const { format, vacuum, tables, noleader, transferTimeoutMs: timeoutMs, redirect, compress } = parameters;
   if (vacuum && format !== "binary") return send(c, textError(400, "invalid backup format"));
+  const isSql = format.startsWith("sql");
+  const refusal = defaultRefusal(c, isSql);
+  if (refusal !== null) return send(c, refusal);
   const { options, slotTimeoutMs } = parameters.requestOptions.query;
   const call = { ...choiceOf(options), format, vacuum, tables, noleader, timeoutMs, slotTimeoutMs, redirect };
   const reply = await service.backup(call, caller);
+  if (reply.type === "text" && reply.message.startsWith(notDumped)) return send(c, textError(400, reply.message));
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
-  const sent = untilRevoked(compress ? gzip(reply.body) : reply.body, c.var);
+  // libSQL's clients name the default database in a header.
+  const isChosen = parameters.database !== null || parameters.namesDefault || c.req.header("x-namespace") === "default";
+  const checked = isSql && !isChosen ? await wholeDump(reply.body) : done(reply.body);
+  if (!checked.ok) return send(c, checked.error);
+  const sent = untilRevoked(compress ? gzip(checked.value) : checked.value, c.var);
   const { body, ended } = reported(sent, (reason) => c.var.config.notice(`a backup is incomplete: ${reason}`));
   c.set("ended", ended);
-  c.header("Content-Type", format.startsWith("sql") ? contentTypes.sql : contentTypes.binary);
+  c.header("Content-Type", isSql ? contentTypes.sql : contentTypes.binary);
   return c.body(body, 200, servedBy(reply.servedBy));
 };
 
@@ -57,38 +95,57 @@ export const load: ApiHandler = async (c) => {
 
 async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacked): Promise<Response> {
   const { config, bodyMemory } = c.var;
-  if (head.length >= headBytes && beginsAsSqlite(head)) return loadFile(c, body);
-  const wrapped = wrappedFileError(head);
-  if (wrapped !== null) {
+  const isFile = head.length >= headBytes && beginsAsSqlite(head);
+  const wrapped = isFile ? null : wrappedFileError(head);
+  const refusal = wrapped === null ? defaultRefusal(c, !isFile) : textError(400, wrapped);
+  if (refusal !== null) {
     body.cancel().catch(() => undefined);
-    return send(c, textError(400, wrapped));
+    return send(c, refusal);
   }
+  if (isFile) return loadFile(c, body);
   // SQL text becomes a single log entry, so it has to fit in memory.
   return useStream(
     body,
     config.bodyBytesMax,
     bodyMemory,
     c.var.parameters.database,
-    async (sql) => {
-      if (!sql.ok) return send(c, invalidBodyResponse(sql.error, config));
-      // rqlite sends this JSON as text.
-      c.header("Content-Type", contentTypes.text);
-      const isChecked = needsCheck(sql.value);
-      const response = await submit("load", "text", sql.value, c.var);
-      // A failed statement has the status 200.
-      const text = isBytes(response.body) ? new TextDecoder().decode(response.body) : "";
-      const hasFailed = text.includes('"error":');
-      if (hasFailed) c.set("details", { outcome: "error" });
-      const warning = isChecked && response.status === 200 && !hasFailed ? await loadWarning(c.var) : null;
-      if (warning !== null) config.notice(`warning: loaded SQL needs what the leader lacks: ${warning}`);
-      const history = splitLoadWarning(text);
-      if (history !== null) config.notice(`warning: ${history.warning}`);
-      const warnings = [history?.warning, warning].filter(Boolean).join("; ");
-      const headers = { ...response.headers, ...fileWarning(warnings || null) };
-      return send(c, { ...response, body: history?.body ?? response.body, headers });
-    },
+    (sql) => (sql.ok ? loadSql(c, sql.value) : send(c, invalidBodyResponse(sql.error, config))),
     isCompressed ? 0 : Number(c.req.header("content-length") ?? 0),
   );
+}
+
+/** Enough of a load's result to contain the key `error`, however long its message is. */
+const resultHeadBytes = 4096;
+
+/** Returns a response with its text, or with the beginning of that if the leader streams it. */
+async function withText(response: ApiResponse): Promise<readonly [response: ApiResponse, text: string]> {
+  const { body } = response;
+  if (!(body instanceof ReadableStream)) return [response, isBytes(body) ? decoder.decode(body) : ""];
+  const { head, whole } = await peek(body.getReader(), resultHeadBytes);
+  return [{ ...response, body: whole }, decoder.decode(head)];
+}
+
+/** rqlite answers a failed load with 200, so that a script would go on as if the data were restored. The body is the same as rqlite's. */
+function loadStatus({ status, headers, hasFailed }: ApiResponse, text: string): ApiResponse["status"] {
+  if (hasFailed === true) return kindOf({ code: headers[protocolTexts.codeHeader] ?? "FAILED" }).status;
+  return status === 200 && text.includes('"error":') ? 400 : status;
+}
+
+async function loadSql(c: ApiContext, sql: Uint8Array<ArrayBuffer>): Promise<Response> {
+  const { config } = c.var;
+  // rqlite sends this JSON as text.
+  c.header("Content-Type", contentTypes.text);
+  const isChecked = needsCheck(sql);
+  const [response, text] = await withText(await submit("load", "text", sql, c.var));
+  const status = loadStatus(response, text);
+  if (status !== response.status) c.set("details", { outcome: "error" });
+  const warning = isChecked && status === 200 ? await loadWarning(c.var) : null;
+  if (warning !== null) config.notice(`warning: loaded SQL needs what the leader lacks: ${warning}`);
+  const history = isBytes(response.body) ? splitLoadWarning(text) : null;
+  if (history !== null) config.notice(`warning: ${history.warning}`);
+  const warnings = [history?.warning, warning].filter(Boolean).join("; ");
+  const headers = { ...response.headers, ...fileWarning(warnings || null) };
+  return send(c, { ...response, status, body: history?.body ?? response.body, headers });
 }
 
 async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promise<Response> {

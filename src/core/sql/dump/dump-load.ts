@@ -129,9 +129,8 @@ export class DumpLoad {
     const added = tables.value.filter(({ name }) => this.#added.has(name));
     if (added.length === 0) return null;
     for (const { name } of added) {
-      const found = untrustedColumn(connection, `PRAGMA integrity_check(${quotedName(name)})`);
-      const problem = found.ok ? found.value[0] : found.error.message;
-      if (problem !== "ok" && !notAvailable.test(problem ?? "")) return `virtual table ${name}: ${problem}`;
+      const problem = integrityProblem(connection, name);
+      if (problem !== null) return `virtual table ${name}: ${problem}`;
     }
     // Other connections read the schema again when its version changes.
     const version = untrustedColumn(connection, "PRAGMA schema_version");
@@ -194,6 +193,16 @@ export class DumpLoad {
     const tables = virtualTablesOf(connection);
     return name !== undefined && tables.ok && tables.value.some((table) => isInnerTable(connection, table, name));
   }
+}
+
+/** Returns null for a virtual table that is intact, or that only this build can't use. */
+function integrityProblem(connection: SqlConnection, name: string): string | null {
+  const found = untrustedColumn(connection, `PRAGMA integrity_check(${quotedName(name)})`);
+  const problem = found.ok ? (found.value[0] ?? "") : found.error.message;
+  if (problem === "ok") return null;
+  // FTS5 names a missing tokenizer only in a search.
+  const search = untrustedColumn(connection, `SELECT 1 FROM ${quotedName(name)}('""') LIMIT 1`);
+  return notAvailable.test(problem) || (!search.ok && notAvailable.test(search.error.message)) ? null : problem;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { done, type Outcome, present } from "../../base/mod.ts";
+import { done, type Outcome, present, protocolTexts } from "../../base/mod.ts";
 import { ByteOutput, type ReadStep } from "../results/mod.ts";
 import {
   migrationsTable,
@@ -23,6 +23,7 @@ import {
   wordOf,
 } from "../words/mod.ts";
 import { writeLiteral } from "./sql-literal.ts";
+import { checkSelection } from "./table-selection.ts";
 import { rowIdNames, storesUnknownRowIds, tablesWithUsedRowIds } from "./used-row-ids.ts";
 
 /** Generator that pauses when there are enough bytes. */
@@ -42,13 +43,24 @@ interface Table {
   readonly sql: string;
   /** "extension": a virtual table whose module SQLite itself lacks. */
   readonly kind: "table" | "virtual" | "extension";
+  /** For a shadow table of one of SQLite's own modules, the name of its virtual table. */
+  readonly owner?: string | undefined;
+}
+
+interface DumpOptions {
+  /** Limits the dump to these tables and views. Empty means all. */
+  readonly tables: readonly string[];
+  /** Whether to write the row IDs that no column holds. */
+  readonly keepsRowIds?: boolean;
+  /** Whether the database's file contains named databases, which the dump then says that it lacks. */
+  readonly hasNamedDatabases?: boolean;
 }
 
 /** When a dump writes the row IDs that no column holds. */
 type RowIdWriting = "always" | "unless-consecutive" | "never";
 
 const encoder = new TextEncoder();
-/** `SQLITE_ERROR`: a module or collation is missing. */
+/** `SQLITE_ERROR`: a tokenizer, a collation or another table is missing. */
 const generalError = 1;
 /** `SQLITE_CORRUPT_VTAB`: only this virtual table is damaged. */
 const damagedVirtualTable = 267;
@@ -61,30 +73,41 @@ const ownTables = new Map([
 const pagelessObjects = "SELECT sql FROM sqlite_schema WHERE rootpage = 0";
 const allTables =
   "SELECT name, sql, rootpage = 0 FROM sqlite_schema WHERE type = 'table' AND sql NOT NULL ORDER BY name";
+const allViews = "SELECT name FROM sqlite_schema WHERE type = 'view'";
 const otherObjects =
   "SELECT sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND type IN ('index', 'trigger', 'view') ORDER BY rowid";
 
+/** Returns the error for a table that can't be read. It names the way out unless the cause concerns more than this table. */
+function unreadable(name: string, { code, message }: SqlError): BrokenDump {
+  if ((code & 0xff) !== generalError && code !== damagedVirtualTable) return new BrokenDump(message);
+  const cure = "Take a backup without fmt=sql, or list the other tables in tables";
+  return new BrokenDump(`the table ${JSON.stringify(name)} can't be read: ${message}. ${cure}`);
+}
+
 /**
  * Produces a SQL dump of one snapshot of a connection's database, in chunks. The dump recreates virtual tables and
- * fills them with INSERT, omitting their shadow tables, which SQL may not write to. SQLite's own tables come last,
- * because creating the other tables creates them. A comment replaces whatever can't be read.
+ * fills them with INSERT, omitting their shadow tables, which only a load may write to. If their rows can't be read, it
+ * has the shadow tables instead. SQLite's own tables come last, because creating the other tables creates them. The dump
+ * fails rather than leave out anything that was asked for.
  */
 export class SqlDump {
   /** Name of the virtual table that is being read, or null. Its rows may come from a view, which can take any time. */
   virtualTable: string | null = null;
   readonly #connection: SqlConnection;
+  readonly #options: DumpOptions;
+  /** `options.tables` with their case folded. */
   readonly #tables: ReadonlySet<string>;
-  readonly #keepsRowIds: boolean;
+  /** The virtual tables so far that are dumped through their shadow tables. */
+  readonly #opaque = new Set<string>();
   readonly #output = new ByteOutput();
   readonly #writing: Writing;
   #bytesMax = 0;
   #closed = false;
 
-  /** `tables` limits the dump to tables with these exact names; empty means all. `keepsRowIds` also writes the row IDs that no column holds. */
-  constructor(connection: SqlConnection, tables: readonly string[], keepsRowIds = false) {
-    this.#keepsRowIds = keepsRowIds;
+  constructor(connection: SqlConnection, options: DumpOptions) {
     this.#connection = connection;
-    this.#tables = new Set(tables);
+    this.#options = options;
+    this.#tables = new Set(options.tables.map(foldCase));
     this.#writing = this.#write();
   }
 
@@ -114,16 +137,17 @@ export class SqlDump {
   }
 
   *#write(): Writing {
-    this.#line("PRAGMA foreign_keys=OFF;");
-    this.#line("BEGIN TRANSACTION;");
+    this.#output.ascii(this.#options.hasNamedDatabases ? protocolTexts.partialDumpStart : protocolTexts.dumpStart);
     must(this.#connection.run("BEGIN"));
     const tables = this.#listTables();
     const definitions = this.#rows(pagelessObjects).flat();
     const numbered = tablesWithUsedRowIds(definitions);
     const otherRowIds = definitions.some(storesUnknownRowIds) ? "unless-consecutive" : "never";
     for (const table of tables) {
+      // A virtual table's name sorts before those of its shadow tables.
+      if (table.owner !== undefined && !this.#opaque.has(table.owner)) continue;
       this.virtualTable = table.kind === "virtual" ? table.name : null;
-      const keepsRowIds = this.#keepsRowIds || numbered.has(foldCase(table.name));
+      const keepsRowIds = this.#options.keepsRowIds || numbered.has(foldCase(table.name));
       yield* this.#writeTable(table, keepsRowIds ? "always" : otherRowIds);
     }
     this.virtualTable = null;
@@ -147,7 +171,17 @@ export class SqlDump {
     );
     const virtual = all.filter(({ kind }) => kind === "virtual");
     const ownerOf = ownerFinder(this.#connection, virtual);
-    const tables = all.filter(({ name }) => this.#isWanted(name) && ownerOf(name) === undefined);
+    const dumpable = all
+      .filter(({ name }) => !name.startsWith("sqlite_") || ownTables.has(name))
+      .map((table) => ({ ...table, owner: ownerOf(table.name)?.name }));
+    const views = this.#rows(allViews).map(([name = ""]) => ({ name, owner: undefined }));
+    const checked = checkSelection(this.#options.tables, [...dumpable, ...views]);
+    if (!checked.ok) throw new BrokenDump(checked.error);
+    // An extension may be missing, so only the beginning of their names tells its shadow tables, as in `sqlite3`.
+    const named = all.filter(({ name, kind }) => kind === "extension" && this.#tables.has(foldCase(name)));
+    const tables = dumpable.filter(
+      ({ name, owner }) => this.#isWanted(owner ?? name) || named.some((table) => name.startsWith(`${table.name}_`)),
+    );
     // `sqlite_sequence` outlives the last table that needs it, and then loading the dump would not create it.
     const hasSequences = all.some(({ sql, kind }) => kind === "table" && hasAutoincrement(sql));
     return [
@@ -157,7 +191,7 @@ export class SqlDump {
   }
 
   #isWanted(table: string): boolean {
-    return this.#tables.size === 0 || this.#tables.has(table);
+    return this.#tables.size === 0 || this.#tables.has(foldCase(table));
   }
 
   /** Only a dump of the whole database carries its migration history, which is this table and `user_version`. */
@@ -177,10 +211,11 @@ export class SqlDump {
   }
 
   *#writeTable({ name, sql, kind }: Table, rowIds: RowIdWriting): Writing {
-    if (kind === "extension") return this.#writeExtensionTable(name, sql);
+    if (kind === "extension" || (kind === "virtual" && !this.#hasReadableRows(name, sql)))
+      return this.#writeOpaqueTable(name, sql);
     const table = quotedName(name);
     const columns = textRows(this.#connection, `PRAGMA main.table_xinfo(${table})`);
-    if (!columns.ok) return this.#leaveOut(name, columns.error);
+    if (!columns.ok) throw unreadable(name, columns.error);
     this.#writeDefinition(name, sql);
     // Generated and hidden columns are not stored.
     const stored = columns.value.filter((column) => column[6] === "0").map(([, column = ""]) => quotedName(column));
@@ -195,9 +230,21 @@ export class SqlDump {
     for (const [key, value] of this.#rows(settings))
       this.#line(`INSERT INTO ${table}(${table},rank) VALUES(${key},${value});`);
     const list = ["rowid", ...stored];
-    if (contentOf(sql) === "")
-      this.#line(`-- ${JSON.stringify(name)} keeps no content of its own: its index can't be dumped`);
-    else yield* this.#writeRows(`${table}(${list.join(",")})`, list, name);
+    yield* this.#writeRows(`${table}(${list.join(",")})`, list, name);
+  }
+
+  /** Returns false for a contentless FTS5 table, and for a table that needs something missing, such as an application's tokenizer. */
+  #hasReadableRows(name: string, sql: string): boolean {
+    const content = contentOf(sql);
+    if (content === "") return false;
+    const table = quotedName(name);
+    // FTS5 looks for its tokenizer only in a search, and for its external content only when it reads a row.
+    const probes = [`${table} LIMIT ${content === null ? 0 : 1}`, ...(isDerived(sql) ? [] : [`${table}('""')`])];
+    return probes.every((probe) => {
+      const read = textRows(this.#connection, `SELECT NULL FROM ${probe}`);
+      if (!read.ok && (read.error.code & 0xff) !== generalError) throw unreadable(name, read.error);
+      return read.ok;
+    });
   }
 
   /** Returns a name for a table's row ID, unless it has none, has an INTEGER PRIMARY KEY, or has columns with all such names. */
@@ -216,10 +263,11 @@ export class SqlDump {
   }
 
   /**
-   * Writes an extension's virtual table as an INSERT into the schema, as `sqlite3` does. Its shadow tables follow as
-   * ordinary ones, so the dump can be made and loaded without the extension.
+   * Writes a virtual table as an INSERT into the schema, as `sqlite3` does. Its shadow tables follow as
+   * ordinary ones, so the dump can be made and loaded without using the table's module.
    */
-  #writeExtensionTable(name: string, sql: string): void {
+  #writeOpaqueTable(name: string, sql: string): void {
+    this.#opaque.add(name);
     const [table, definition] = [name, sql].map(quotedText);
     this.#line("PRAGMA writable_schema=ON;");
     this.#line(
@@ -236,9 +284,9 @@ export class SqlDump {
     // A covering index would yield the rows in another order than that of their row IDs.
     const select = this.#prepare(`SELECT ${columns.join(",")} FROM ${quotedName(name)} NOT INDEXED`);
     try {
-      if (!select.ok) return this.#leaveOut(name, select.error);
+      if (!select.ok) throw unreadable(name, select.error);
       for (let step = select.value.step(); step !== "done"; step = select.value.step()) {
-        if (step !== "row") return this.#leaveOut(name, step);
+        if (step !== "row") throw unreadable(name, step);
         output.raw(insert);
         for (let column = 0; column < columns.length; column++) {
           if (column > 0) output.byte(0x2c);
@@ -251,12 +299,6 @@ export class SqlDump {
       if (select.ok) select.value.release();
       quoteReal.release();
     }
-  }
-
-  /** Writes a comment instead of a table, or of its other rows. Ends the dump if the error concerns more than the table. */
-  #leaveOut(name: string, { code, message }: SqlError): void {
-    if ((code & 0xff) !== generalError && code !== damagedVirtualTable) throw new BrokenDump(message);
-    this.#line(`-- ${JSON.stringify(name)} can't be dumped: ${message.replaceAll(/\s+/g, " ")}`);
   }
 
   #rows(sql: string): readonly (readonly string[])[] {

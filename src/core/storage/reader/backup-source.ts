@@ -3,7 +3,7 @@ import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { ReadStep, RunLimit } from "../../sql/results/mod.ts";
 import { type SnapshotStore, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { cleanedPages, pagesOf, type ShownDatabase } from "../databases/mod.ts";
+import { cleanedPages, hasNamedDatabases, pagesOf, type ShownDatabase } from "../databases/mod.ts";
 import { OverlaidPages, PendingPages } from "../files/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
 import { type BackupCommand, emptyFirstPage, markBackup, type RequestLimit, setJournalVersion } from "../work/mod.ts";
@@ -86,8 +86,14 @@ export function openBackup(
   const shown = database === undefined ? snapshot : showDatabase(snapshot, { database, isConfined: true });
   const pages = database === undefined ? snapshot.pages : pagesOf(snapshot.named.rows, database);
   if (shown === null || pages === null) return null;
-  if (tools === null && format.startsWith("sql"))
-    return done(openDump(shown, new SqlDump(shown.connection, tables, format === "sql-rowids"), limit));
+  if (tools === null && format.startsWith("sql")) {
+    const dump = new SqlDump(shown.connection, {
+      tables,
+      keepsRowIds: format === "sql-rowids",
+      hasNamedDatabases: database === undefined && hasNamedDatabases(shown.connection),
+    });
+    return done(openDump(shown, dump, limit));
+  }
   pages.pin();
   if (tools !== null) return openVacuumed(tools, pages, limit);
   const release = (): void => pages.release();

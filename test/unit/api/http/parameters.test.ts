@@ -155,6 +155,7 @@ describe("URL parameter values", () => {
       key: "",
       liftsTimeout: false,
       mode: "deferred",
+      namesDefault: false,
       noleader: false,
       nonvoters: false,
       guests: false,

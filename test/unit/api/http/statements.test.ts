@@ -146,20 +146,20 @@ describe("replies of the service", () => {
   });
 
   test.each(endpoints)(
-    "/db/%s returns 200 with a top-level error when the whole request fails",
-    async (_endpoint, path, type) => {
+    "/db/%s returns a top-level error when the whole request fails, with 200 unless it is a load",
+    async (endpoint, path, type) => {
       const response = await answering({ type: "error", code: "FAILED", message: "stale <read>" }).post(path, "x");
-      expect(response.status).toBe(200);
+      expect(response.status).toBe(endpoint === "load" ? 500 : 200);
       expect(response.headers.get("content-type")).toBe(type);
       expect(response.headers.has("x-rqlite-served-by")).toBe(false);
       expect(await response.text()).toBe('{"results":[],"error":"stale \\u003cread\\u003e"}');
     },
   );
   test.each(endpoints)(
-    "/db/%s returns 200 with the error 'store not open' before the store is open",
-    async (_endpoint, path) => {
+    "/db/%s returns the error 'store not open' before the store is open, with 200 unless it is a load",
+    async (endpoint, path) => {
       const response = await answering({ type: "not-open" }).post(path, "x");
-      expect(response.status).toBe(200);
+      expect(response.status).toBe(endpoint === "load" ? 503 : 200);
       expect(await response.text()).toBe('{"results":[],"error":"store not open"}');
     },
   );

@@ -12,7 +12,7 @@ function database(...statements: readonly string[]): TestDatabase {
 }
 
 function dump(source: TestDatabase, tables: readonly string[] = [], bytesMax = 1 << 20, keepsRowIds = false): string {
-  const work = new SqlDump(source.reader, tables, keepsRowIds);
+  const work = new SqlDump(source.reader, { tables, keepsRowIds });
   const decoder = new TextDecoder();
   let text = "";
   for (;;) {
@@ -96,8 +96,7 @@ describe("the text of an SQL dump", () => {
       "CREATE TRIGGER ai",
     ]);
     // The other tables' indexes, views and triggers would not load without them.
-    expect(dump(source, ["b", "A"]).match(/CREATE \w+ \w+/g)).toEqual(["CREATE TABLE b", "CREATE INDEX zi"]);
-    expect(dump(source, [`b'; DROP TABLE a; --`, `"b"`])).not.toContain("CREATE TABLE");
+    expect(dump(source, ["b"]).match(/CREATE \w+ \w+/g)).toEqual(["CREATE TABLE b", "CREATE INDEX zi"]);
   });
 
   test("an SQL dump is identical for every chunk size", () => {
@@ -113,13 +112,13 @@ describe("the text of an SQL dump", () => {
 
   test("an SQL dump reads one snapshot despite concurrent writes, and ends its transaction when closed early", () => {
     const source = database("CREATE TABLE t(a)", "INSERT INTO t VALUES(1),(2),(3)");
-    const work = new SqlDump(source.reader, []);
+    const work = new SqlDump(source.reader, { tables: [] });
     expect(work.next(1).type).toBe("chunk");
     source.execute(["DELETE FROM t"]);
     const rest = work.next(1 << 20);
     expect(rest.type === "chunk" && new TextDecoder().decode(rest.bytes)).toContain("VALUES(3)");
     work.close();
-    const other = new SqlDump(source.reader, []);
+    const other = new SqlDump(source.reader, { tables: [] });
     other.next(1);
     other.close();
     expect(source.reader.inTransaction).toBe(false);
@@ -207,14 +206,32 @@ describe("loading an SQL dump reproduces the database", () => {
     );
   });
 
-  test("an SQL dump recreates a contentless FTS5 table empty, and notes this in a comment", () => {
+  test.each(["", ", contentless_delete=1", ", contentless_unindexed=1", ", columnsize=0, detail=none"])(
+    "an SQL dump preserves the index of a table with content=''%s, also if it is the only one selected",
+    (options) => {
+      const source = database(
+        `CREATE VIRTUAL TABLE Less USING fts5(a, b UNINDEXED, content=''${options})`,
+        "INSERT INTO less(rowid, a, b) VALUES(7, 'green tea', 'kept'), (9, 'black tea', NULL)",
+        "CREATE VIRTUAL TABLE words USING fts5vocab(less, row)",
+      );
+      const search = "SELECT rowid, b FROM less('tea')";
+      expectSame(source, search, "SELECT * FROM words");
+      const copy = loaded(dump(source, ["less"]));
+      expect(copy.query([search])).toBe(source.query([search]));
+      expect(copy.write("load", dump(source))).toContain("error");
+      expect(copy.execute(["INSERT INTO less(rowid, a) VALUES(11, 'white tea')"])).not.toContain("error");
+      expect(copy.query(["SELECT count(*) FROM less('tea')"])).toContain("[[3]]");
+    },
+  );
+
+  test("an SQL dump preserves the index of an FTS5 table whose external content is gone", () => {
     const source = database(
-      "CREATE VIRTUAL TABLE less USING fts5(a, content='')",
-      "INSERT INTO less(rowid, a) VALUES(1, 'x')",
+      "CREATE TABLE docs AS SELECT 'tea' AS body",
+      "CREATE VIRTUAL TABLE f USING fts5(body, content=docs)",
+      "INSERT INTO f(f) VALUES('rebuild')",
+      "DROP TABLE docs",
     );
-    const text = dump(source);
-    expect(text).toContain('\n-- "less" keeps no content of its own');
-    expect(loaded(text).query(["SELECT rowid FROM less WHERE less MATCH 'x'"])).not.toContain("values");
+    expectSame(source, "SELECT rowid FROM f('tea')");
   });
 
   test("an SQL dump preserves R-Tree tables", () => {
@@ -291,9 +308,8 @@ describe("comments and quotes in the schema", () => {
   test.each(["content=[]", "content=``", 'CONTENT = ""', "content=", "cont=''", "/**/content=''/**/"])(
     "an SQL dump recognizes a contentless table by %s",
     (option) => {
-      const text = dump(database(`CREATE VIRTUAL TABLE f USING fts5(v, ${option})`, "INSERT INTO f VALUES('x')"));
-      expect(text).toContain('\n-- "f" keeps no content of its own');
-      loaded(text);
+      const source = database(`CREATE VIRTUAL TABLE f USING fts5(v, ${option})`, "INSERT INTO f VALUES('x')");
+      expectSame(source, "SELECT rowid FROM f('x')");
     },
   );
 
@@ -402,4 +418,64 @@ test("a load takes only strings for the row of a virtual table, because names wo
   const target = database();
   const row = `'table', 'a', 'a', 0, replace("CREATE TABLE a(b)", 'create virtual table ', char(10))`;
   expect(target.write("load", `INSERT INTO sqlite_schema VALUES(${row});`)).toContain("may not be modified");
+});
+
+/** Edits the schema as only a file from another program could. */
+function withSchemaText(source: TestDatabase, from: string, to: string): TestDatabase {
+  const edit = `UPDATE sqlite_schema SET sql = replace(sql, '${from}', '${to}')`;
+  source.writer.runOnSchema(`${edit}; PRAGMA schema_version=99`);
+  source.store.publish();
+  return source;
+}
+
+describe("an SQL dump leaves nothing out", () => {
+  const objects = [
+    "CREATE TABLE Orders(id INTEGER PRIMARY KEY AUTOINCREMENT, item)",
+    "INSERT INTO orders(item) VALUES('tea')",
+    "CREATE INDEX by_item ON orders(item)",
+    "CREATE TRIGGER noted AFTER INSERT ON ORDERS BEGIN SELECT 1; END",
+    "CREATE VIEW Items AS SELECT item FROM orders",
+    "CREATE VIRTUAL TABLE f USING fts5(body)",
+  ];
+
+  test("the names of selected tables and views may have any case", () => {
+    const text = dump(database(...objects), ["oRDERS", "items", "F", "f_data", "sqlite_sequence"]);
+    expect(text.match(/^(?:CREATE|INSERT) \w+ "?\w+/gm)).toEqual([
+      "CREATE TABLE Orders",
+      'INSERT INTO "Orders',
+      "CREATE VIRTUAL TABLE",
+      'INSERT INTO "sqlite_sequence',
+      "CREATE INDEX by_item",
+      "CREATE TRIGGER noted",
+      "CREATE VIEW Items",
+    ]);
+  });
+
+  test.each([
+    ["order", "this database has no such table"],
+    ['"orders"', "this database has no such table"],
+    ["by_item", "this database has no such table"],
+    ["sqlite_schema", "this database has no such table"],
+    ["f_content", 'it is part of the virtual table "f"'],
+  ])("selecting %s fails, even beside a table that exists", (name, reason) => {
+    const refusal = `broken: can't dump the table ${JSON.stringify(name)}: ${reason}`;
+    expect(dump(database(...objects), ["orders", name])).toContain(refusal);
+  });
+
+  test.each([
+    ["a tokenizer", "ascii", "missing"],
+    ["its module", "fts5", "missing"],
+  ])("a virtual table that lacks %s is dumped through its shadow tables, also if it is selected", (_, from, to) => {
+    const source = database("CREATE VIRTUAL TABLE f USING fts5(a, tokenize=ascii)", "INSERT INTO f VALUES('tea')");
+    withSchemaText(source, from, to);
+    for (const tables of [[], ["F"]])
+      expect(loaded(dump(source, tables)).query(["SELECT c0 FROM f_content"])).toContain('[["tea"]]');
+  });
+
+  test("a table that can't be read fails the dump, unless it is not selected", () => {
+    const source = database("CREATE TABLE t(a PRIMARY KEY COLLATE rtrim) WITHOUT ROWID", "CREATE TABLE u(a)");
+    withSchemaText(source, "rtrim", "missing");
+    expect(dump(source)).toMatch(/^broken: the table "t" can't be read: .*Take a backup without fmt=sql/);
+    expect(dump(source, ["u"])).toContain("CREATE TABLE u");
+  });
 });

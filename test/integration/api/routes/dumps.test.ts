@@ -1,0 +1,53 @@
+import { gunzipSync } from "node:zlib";
+import { expect, onTestFinished, test } from "vitest";
+import { open } from "../../../support/this-runtime.ts";
+
+async function startNode() {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  await db.exec("CREATE TABLE own(a); INSERT INTO own VALUES('tea')");
+  const ask = async (path: string, request?: RequestInit): Promise<string> => {
+    const response = await db.fetch(path, request);
+    return `${response.status} ${await response.text()}`;
+  };
+  return { db, ask };
+}
+
+const dumpRoutes = ["/db/backup?fmt=sql&", "/db/backup?fmt=sql&tables=own&"];
+const whole = /^200 .*'tea'.*COMMIT;\n$/s;
+
+test.each(dumpRoutes)("%s must name its database for as long as there are named ones", async (path) => {
+  const { db, ask } = await startNode();
+  for (const choice of ["", "db=(default)"]) expect(await ask(path + choice)).toMatch(whole);
+  await db.databases.create("acme");
+  for (const choice of ["", "compress", "noleader"])
+    expect(await ask(path + choice)).toMatch(/^400 a SQL dump holds one database.*db=\(default\)/);
+  expect(await ask(`${path}db=(default)`)).toMatch(whole);
+  expect(await ask(path, { headers: { "x-namespace": "default" } })).toMatch(whole);
+  const packed = await (await db.fetch(`${path}db=%28default%29&compress`)).arrayBuffer();
+  expect(String(gunzipSync(packed))).toContain("none of the named ones");
+  await db.databases.drop("acme");
+  expect(await ask(path)).toMatch(whole);
+});
+
+test("db=(default) is refused wherever it would reach other databases, or be ignored", async () => {
+  const { db, ask } = await startNode();
+  await db.databases.create("acme");
+  const body = await (await db.fetch("/db/backup")).arrayBuffer();
+  expect(await ask("/db/backup?db=(default)")).toMatch(/^400 .*works only with SQL text/);
+  expect(await ask("/db/load?db=(default)", { method: "POST", body })).toMatch(/^400 .*works only with SQL text/);
+  for (const path of ["/boot", "/tokens/app", "/db/execute"])
+    expect(await ask(`${path}?db=(default)`, { method: "POST", body })).toMatch(/^400 a database's name has/);
+});
+
+test.each([
+  ["CREATE TABLE a(error); INSERT INTO a VALUES('\"error\":') RETURNING error", /^200 /],
+  ["BEGIN; DELETE FROM own; CREATE TABLE own(a); COMMIT;", /^400 {"results":\[{"error":"table own already exists"}]}$/],
+  ["BEGIN; DELETE FROM own;", /^500 .*"error":"transaction left open/],
+  ["BEGIN; DELETE FROM own; INSERT INTO own VALUES('cut o", /^400 .*"error":/],
+  ["BEGIN; DELETE FROM own;\nROLLBACK; -- due to errors\n", /^400 .*nothing was loaded/],
+])("the status tells whether the load of %j has failed", async (body, answer) => {
+  const { ask } = await startNode();
+  expect(await ask("/db/load", { method: "POST", body })).toMatch(answer);
+  expect(await ask("/db/backup?fmt=sql")).toMatch(whole);
+});
