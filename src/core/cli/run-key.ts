@@ -19,6 +19,12 @@ export async function runKey(ports: RuntimePorts, args: readonly string[]): Prom
   return output.ok ? 0 : 1;
 }
 
+/** Returns a secret as the output, after making sure that `> FILE` doesn't show it to other users. */
+async function asSecret(ports: RuntimePorts, secret: string): Promise<Outcome<string>> {
+  (await ports.loadOutputs()).protectStdout();
+  return done(`${secret}\n`);
+}
+
 async function outputOf(ports: RuntimePorts, args: readonly string[]): Promise<Outcome<string>> {
   const exposed = exposedKeyError(args);
   if (exposed !== null) return failed(exposed);
@@ -31,7 +37,7 @@ async function outputOf(ports: RuntimePorts, args: readonly string[]): Promise<O
   if (args.length === 0) {
     const key = new Uint8Array(32);
     ports.entropy.fill(key);
-    return done(`qlk_${hexOf(key)}\n`);
+    return asSecret(ports, `qlk_${hexOf(key)}`);
   }
   const { values, rest } = parsed.value;
   if (values.admin === values.ca || rest.length > 1)
@@ -40,7 +46,7 @@ async function outputOf(ports: RuntimePorts, args: readonly string[]): Promise<O
   if (read === null) return failed("expected the file of the cluster key, or the key in QUOLITE_CLUSTER_KEY");
   const keys = read();
   if (!keys.ok) return keys;
-  if (values.admin) return done(`${keys.value[0].adminSecret}\n`);
+  if (values.admin) return asSecret(ports, keys.value[0].adminSecret);
   const { authorityCertificates } = await import("../server/tls/mod.ts");
   return done(await authorityCertificates(keys.value, "https", true));
 }

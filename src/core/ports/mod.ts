@@ -75,7 +75,7 @@ export {
 export { LimitedLog } from "./limited-log.ts";
 export { LineQuotas } from "./line-quotas.ts";
 export type { Logger } from "./logger.ts";
-export { type DatabaseOutput, databaseCompanions, type Output, type Outputs } from "./outputs.ts";
+export { type DatabaseOutput, databaseCompanions, nodeFileKind, type Output, type Outputs } from "./outputs.ts";
 export {
   type AcceptGuest,
   type ClientTls,

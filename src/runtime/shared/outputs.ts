@@ -1,9 +1,7 @@
 /**
  * The port `Outputs`. A download may break off, so it goes to a draft, and the user's file is touched only once the draft is complete and
- * synced. The draft is then copied into an existing file, because a rename would lose its ACL and hard links, and a program that holds it
- * open would read nothing. The copy blocks, so Ctrl-C takes effect only after it. If it fails, the draft is kept.
- *
- * A new file comes from a rename. So does a restored database wherever possible, because an application may still be using the old one.
+ * synced. A rename then replaces the file atomically. Only where the system refuses that, as for a mount point or in a read-only directory,
+ * is the draft copied into the file. That copy blocks, so Ctrl-C takes effect only after it, and if it fails, the draft is kept.
  */
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,13 +14,13 @@ import {
   FileError,
   type FileHandle,
   type Files,
+  nodeFileKind,
   type Output,
   type Outputs,
 } from "../../core/ports/mod.ts";
 import { sleep } from "./clock.ts";
 import { attempt, privateFileMode } from "./files.ts";
 
-const sharedFileMode = 0o644;
 const isWindows = process.platform === "win32";
 const copyBytes = 256 * 1024;
 const linksMax = 40;
@@ -89,6 +87,12 @@ function databaseDestinationOf(path: string): Destination {
   return { path, stats: null, inherited: null, isStream: false };
 }
 
+function protectDescriptor(descriptor: number): void {
+  const stats = unless(["EBADF"], () => fs.fstatSync(descriptor));
+  const isNewAndPublic = stats?.isFile() && stats.size === 0 && (stats.mode & fs.constants.S_IROTH) !== 0;
+  if (isNewAndPublic && !isWindows) unless(refusals, () => fs.fchmodSync(descriptor, privateFileMode));
+}
+
 class DirectOutput implements Output {
   readonly isStdout: boolean;
   readonly #descriptor: number;
@@ -97,7 +101,7 @@ class DirectOutput implements Output {
   constructor({ path, inherited }: Destination) {
     this.isStdout = inherited === 1;
     this.#isInherited = inherited !== null;
-    this.#descriptor = inherited ?? attempt(() => fs.openSync(path, "w", sharedFileMode));
+    this.#descriptor = inherited ?? attempt(() => fs.openSync(path, "w", privateFileMode));
   }
 
   append(bytes: Uint8Array): void {
@@ -137,20 +141,16 @@ function beforeFatalSignal(cleanUp: () => void): () => void {
   return () => void setImmediate(() => setImmediate(cancel));
 }
 
-type DraftKind = "file" | "database" | "scratch";
+type DraftKind = "file" | "database";
 
 const draftName = (path: string): string =>
   `${[...basename(path)].slice(0, nameCharsMax).join("")}.${crypto.randomUUID().slice(0, 8)}.tmp`;
 
 /** Creates an empty draft beside its file. Only the draft of an existing file may be in the temporary directory instead. */
-function createDraft(
-  { path, stats, isStream }: Destination,
-  kind: DraftKind,
-): { readonly path: string; readonly isBeside: boolean } {
+function createDraft({ path, stats, isStream }: Destination): { readonly path: string; readonly isBeside: boolean } {
   const name = draftName(path);
-  const mode = stats === null && kind !== "scratch" ? sharedFileMode : privateFileMode;
   const create = (dir: string, isBeside: boolean): ReturnType<typeof createDraft> => {
-    attempt(() => fs.closeSync(fs.openSync(`${dir}/${name}`, "wx", mode)));
+    attempt(() => fs.closeSync(fs.openSync(`${dir}/${name}`, "wx", privateFileMode)));
     return { path: `${dir}/${name}`, isBeside };
   };
   try {
@@ -215,7 +215,7 @@ class Draft implements DatabaseOutput {
   #copying: "no" | "appending" | "overwriting" = "no";
 
   constructor(files: Files, destination: Destination, kind: DraftKind) {
-    const { path, isBeside } = createDraft(destination, kind);
+    const { path, isBeside } = createDraft(destination);
     this.isStdout = destination.inherited === 1;
     this.#files = files;
     this.#destination = destination;
@@ -233,8 +233,7 @@ class Draft implements DatabaseOutput {
 
   finish(isDatabase = false): void {
     if (this.#destination.isStream) this.#copyToStream();
-    else if (this.#kind === "database") this.#replaceDatabase();
-    else this.#fillFile(isDatabase);
+    else this.#replaceFile(isDatabase || this.#kind === "database");
   }
 
   close(): void {
@@ -247,19 +246,19 @@ class Draft implements DatabaseOutput {
     if (this.#copying === "no") this.#files.remove(this.#path);
   }
 
-  #fillFile(isDatabase: boolean): void {
+  #replaceFile(isDatabase: boolean): void {
     const { path } = this.#destination;
-    const discard = (): void => (isDatabase ? discardCompanions(this.#files, path) : undefined);
-    this.handle.dataSync();
     // The file may have appeared or vanished during the download.
-    if (this.#files.exists(path) || !this.#isBeside) {
-      this.#copyInPlace(discard);
-      // A connection may have cached pages during the copy.
-      discard();
-    } else {
-      discard();
-      this.#files.rename(this.#path, path);
-    }
+    const stats = entryAt(path);
+    if (this.#isBeside && stats?.isFile() && !isWindows) takeIdentity(this.#path, stats);
+    this.handle.dataSync();
+    // On Windows, a refusal means that a program has the file open, which a database would not survive.
+    const tolerated = stats === null || (isWindows && isDatabase) ? [] : refusals;
+    if (this.#isBeside && unless(tolerated, () => this.#rename(isDatabase ? databaseCompanions : [])) !== null) return;
+    const discard = (): void => (isDatabase ? discardCompanions(this.#files, path) : undefined);
+    this.#copyInPlace(discard);
+    // A connection may have cached pages during the copy.
+    discard();
     this.#syncDir();
   }
 
@@ -267,27 +266,22 @@ class Draft implements DatabaseOutput {
    * Moves an old database's WAL and journal aside first, because SQLite would apply them to the new file. After a failure they are moved
    * back, because the old database is incomplete without them.
    */
-  #replaceDatabase(): void {
+  #rename(companions: readonly string[]): void {
     const files = this.#files;
-    const { path, stats } = this.#destination;
-    const aside = `${dirname(path)}/${basename(this.#path)}`;
-    if (this.#isBeside && stats !== null && !isWindows) takeIdentity(this.#path, stats);
-    this.handle.dataSync();
+    const { path } = this.#destination;
     const moved: string[] = [];
     try {
-      for (const ending of databaseCompanions.filter((one) => entryAt(path + one))) {
-        files.rename(path + ending, aside + ending);
+      for (const ending of companions.filter((one) => entryAt(path + one))) {
+        files.rename(path + ending, this.#path + ending);
         moved.push(ending);
       }
-      // On Windows, a refusal means that a program has the database open.
-      const tolerated = stats === null || isWindows ? [] : refusals;
-      if (!this.#isBeside || unless(tolerated, () => files.rename(this.#path, path)) === null) this.#copyInPlace();
+      files.rename(this.#path, path);
     } catch (error) {
-      if (this.#copying !== "overwriting") for (const ending of moved) files.rename(aside + ending, path + ending);
+      for (const ending of moved) files.rename(this.#path + ending, path + ending);
       throw error;
     }
     this.#syncDir();
-    for (const ending of moved) files.remove(aside + ending);
+    for (const ending of moved) unless(refusals, () => files.remove(this.#path + ending));
   }
 
   /** A directory that the user may not list can't be synced. */
@@ -295,7 +289,7 @@ class Draft implements DatabaseOutput {
     unless(refusals, () => this.#files.syncDir(dirname(this.#path)));
   }
 
-  #copyInPlace(beforeOverwriting?: () => void): void {
+  #copyInPlace(beforeOverwriting: () => void): void {
     const { path } = this.#destination;
     let file: FileHandle | undefined;
     this.#copying = "appending";
@@ -316,14 +310,14 @@ class Draft implements DatabaseOutput {
     }
   }
 
-  #overwrite(file: FileHandle, beforeOverwriting?: () => void): void {
+  #overwrite(file: FileHandle, beforeOverwriting: () => void): void {
     const write = (bytes: Uint8Array, position: number): void => file.writeAt(bytes, position);
     const oldBytes = file.sizeBytes();
     const newBytes = this.handle.sizeBytes();
     try {
       // The file grows first, so that a full disk shows while the old contents are still whole.
       this.#copy(oldBytes, newBytes, write);
-      beforeOverwriting?.();
+      beforeOverwriting();
     } catch (error) {
       file.truncate(oldBytes);
       throw error;
@@ -351,19 +345,36 @@ class Draft implements DatabaseOutput {
   }
 }
 
+/** Throws if the destination, or the link `path` to it, is one of a node's files, which must match each other. */
+function outsideNodes(files: Files, path: string, destination: Destination): Destination {
+  if ([path, destination.path].every((one) => nodeFileKind(files, one) === null)) return destination;
+  const cure = "write to another file, and send that to /db/load if it is to replace the node's data";
+  throw new FileError("EBUSY", `${path} belongs to a node's data directory: ${cure}`);
+}
+
+/** Like `outsideNodes`, for a copy of the data, which is private also if it goes through the standard output. */
+function forCopy(files: Files, path: string, destination: Destination): Destination {
+  if (destination.inherited !== null) protectDescriptor(destination.inherited);
+  return outsideNodes(files, path, destination);
+}
+
 export const outputsOf = (files: Files): Outputs => ({
-  overwrite: (path) => new DirectOutput(destinationOf(path)),
+  overwrite: (path) => new DirectOutput(outsideNodes(files, path, destinationOf(path))),
   replace(path) {
-    const destination = destinationOf(path);
+    const destination = forCopy(files, path, destinationOf(path));
     if (destination.isStream) return new DirectOutput(destination);
     if (destination.stats === null) return new Draft(files, destination, "file");
     // A read-only file is refused before the download.
     files.open(path, "write").close();
+    const draft = unless([...refusals, "ENOENT"], () => new Draft(files, destination, "file"));
+    if (draft !== null) return draft;
     // In a container, the file may be the only writable place.
-    return (
-      unless([...refusals, "ENOENT"], () => new Draft(files, destination, "file")) ?? new DirectOutput(destination)
-    );
+    if (destination.stats.size === 0) return new DirectOutput(destination);
+    const cause = "a broken download would damage it, because there is no place for a temporary file";
+    throw new FileError("EROFS", `${path} was not replaced: ${cause}. Set TMPDIR to a writable directory`);
   },
-  replaceDatabase: (path) => new Draft(files, databaseDestinationOf(path), "database"),
-  scratch: (path) => new Draft(files, databaseDestinationOf(path), "scratch"),
+  replaceDatabase: (path) => new Draft(files, forCopy(files, path, databaseDestinationOf(path)), "database"),
+  scratch: (path) => new Draft(files, databaseDestinationOf(path), "database"),
+  protectStdout: () => protectDescriptor(1),
+  targetOf,
 });

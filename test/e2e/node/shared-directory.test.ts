@@ -118,7 +118,7 @@ describe.runIf(process.platform === "linux")("on Linux", () => {
     expect(outputOf("check", dir)).toContain("already in use");
     await expect(ServerProcess.start({ runtime: "compiled", dir })).rejects.toThrow("already in use");
     expect(outputOf("restore", "-force", "-o", join(dir, "db.sqlite"), `file://${workspace()}`)).toContain(
-      "belongs to a running node",
+      "belongs to a node's data directory",
     );
   });
 

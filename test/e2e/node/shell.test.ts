@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { closeSync, fchmodSync, openSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -54,11 +54,8 @@ describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
     // The first host is down.
     const hosts = ["-p", String(await freePort()), "-a", `127.0.0.1:${port}`];
     const ran = spawnSync(program, [...args, ...hosts], { cwd: tempDir, input: script, encoding: "utf8" });
-    writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
     for (const name of ["backup.sqlite", "dump.sql", "out.csv"])
-      expect(statSync(join(tempDir, name)).mode, `${name} follows the umask`).toBe(
-        statSync(join(tempDir, "usual")).mode,
-      );
+      expect(statSync(join(tempDir, name)).mode & 0o777, `${name} is private`).toBe(0o600);
     const prompt = `127.0.0.1:${port}> `;
     expect(ran.stderr).toMatch(/^\[client\] \S+ host '127\.0\.0\.1:\d+' is unavailable .*\n$/);
     expect(ran.stdout.split(prompt)).toEqual([
@@ -245,4 +242,19 @@ ${table("tray")}
   const seeded = shell("writer:w", [".read loose.sql", ".read own.sql", counters]);
   expect(seeded).not.toMatch(/err/i);
   expect(seeded).toContain("box5 loose1 own1 tray7");
+});
+
+test("a key that is redirected to a new file is private, while a file with a chosen mode or with contents keeps its mode", () => {
+  const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
+  const modeAfter = (mode: number, text: string): number => {
+    const path = join(workspace(), "cluster.key");
+    const file = openSync(path, "a");
+    onTestFinished(() => closeSync(file));
+    fchmodSync(file, mode);
+    writeFileSync(file, text);
+    spawnSync(program, [...args, "key"], { stdio: ["ignore", file, "inherit"] });
+    expect(readFileSync(path, "utf8")).toMatch(/^qlk_/m);
+    return statSync(path).mode & 0o777;
+  };
+  expect([modeAfter(0o644, ""), modeAfter(0o640, ""), modeAfter(0o644, "old\n")]).toEqual([0o600, 0o640, 0o644]);
 });

@@ -54,7 +54,7 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
     expect(fs.readdirSync(dir)).toHaveLength(1);
   });
 
-  test("the draft is synced before the old file changes, and the new contents before the draft is removed", () => {
+  test("the draft is synced before the old file changes, and the directory afterwards", () => {
     const { dir, path } = oldFile();
     const seen: string[] = [];
     const note = (what: string) => (): void =>
@@ -63,15 +63,41 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
       outputsOf(new PosixFiles({ ...fs, fdatasyncSync: note("file"), fsyncSync: note("dir") }))[how](path),
       "new",
     );
-    const copied = ["dir: old of 2", "file: new of 2", "dir: new of 2"];
-    expect(seen).toEqual(["file: old of 2", ...(how === "replace" ? copied : ["dir: new of 1"])]);
+    expect(seen).toEqual(["file: old of 2", "dir: new of 1"]);
   });
 
-  test("other hard links get a download, but not a restored database", () => {
+  test("the old file is never written to, so other hard links keep it whole", () => {
     const { path } = oldFile();
     fs.linkSync(path, `${path}2`);
     saveText(outputs[how](path), "n");
-    expect([textOf(path), textOf(`${path}2`)]).toEqual(["n", how === "replace" ? "n" : "old"]);
+    expect([textOf(path), textOf(`${path}2`)]).toEqual(["n", "old"]);
+  });
+
+  test("a new file is private", () => {
+    const path = join(oldFile().dir, "new");
+    saveText(outputs[how](path), "new");
+    expect(fs.statSync(path).mode & 0o777).toBe(0o600);
+  });
+
+  test("a database's old WAL and journal are removed", () => {
+    const { dir, path } = oldFile();
+    for (const ending of ["-wal", "-shm", "-journal"]) fs.writeFileSync(path + ending, "stale");
+    const output = outputs[how](path);
+    output.finish(true);
+    output.close();
+    expect(fs.readdirSync(dir)).toEqual(["file"]);
+  });
+
+  test("a node's files are refused, but not a db.sqlite elsewhere, or another file beside them", () => {
+    const { dir, path } = oldFile("db.sqlite");
+    saveText(outputs[how](path), "an application's");
+    fs.mkdirSync(join(dir, "raft"));
+    fs.writeFileSync(join(dir, "raft/node.json"), "{}");
+    for (const name of ["db.sqlite", "raft/node.json", "image-7.sqlite"])
+      for (const write of [outputs[how], outputs.overwrite])
+        expect(() => write(join(dir, name))).toThrow("belongs to a node's data directory");
+    expect(textOf(path)).toBe("an application's");
+    saveText(outputs[how](join(dir, "backup.sqlite")), "new");
   });
 
   test("a named pipe receives the contents", () => {
@@ -94,7 +120,9 @@ describe.skipIf(process.platform === "win32").each(["replace", "replaceDatabase"
   });
 });
 
-describe.skipIf(process.platform === "win32")("a download into an existing file", () => {
+describe.skipIf(process.platform === "win32")("a download into a file that can't be renamed", () => {
+  const mounted = { ...fs, renameSync: failing("EBUSY") };
+  const outputs = outputsOf(new PosixFiles(mounted));
   const contentsOf = (dir: string): Record<string, string> =>
     Object.fromEntries(fs.readdirSync(dir).map((name) => [name.replace(/\.\w{8}\./, "."), textOf(join(dir, name))]));
 
@@ -114,7 +142,7 @@ describe.skipIf(process.platform === "win32")("a download into an existing file"
 
   test("a file that is removed during the download is created anew", () => {
     const { dir, path } = oldFile();
-    const output = outputs.replace(path);
+    const output = outputsOf(files).replace(path);
     fs.rmSync(path);
     saveText(output, "new");
     expect(contentsOf(dir)).toEqual({ file: "new" });
@@ -136,7 +164,7 @@ describe.skipIf(process.platform === "win32")("a download into an existing file"
       fs.fstatSync(descriptor).ino === ino && position === failingPosition
         ? failing("ENOSPC")()
         : fs.writeSync(descriptor, bytes, offset, length, position);
-    const output = outputsOf(new PosixFiles({ ...fs, writeSync: writeSync as typeof fs.writeSync })).replace(path);
+    const output = outputsOf(new PosixFiles({ ...mounted, writeSync: writeSync as typeof fs.writeSync })).replace(path);
     const draft = join(dir, fs.readdirSync(dir).find((name) => name !== "file") ?? "");
     expect(() => saveText(output, "newer")).toThrow(`${path} is ${state}, but ${draft} has the whole download`);
     expect(contentsOf(dir)).toEqual({ file: left, "file.tmp": "newer" });
@@ -149,12 +177,16 @@ describe.skipIf(process.platform === "win32")("a download into an existing file"
   ])("%s the files that SQLite would take for its WAL and journal", async (_, text, kept) => {
     const { dir, path } = oldFile();
     for (const [name, stale] of Object.entries(companions)) fs.writeFileSync(join(dir, name), stale);
-    await saveBody(outputs.replace(path), {
-      status: 200,
-      statusText: "",
-      headers: new Map(),
-      body: new Blob([text]).stream(),
-    });
+    await saveBody(
+      outputs.replace(path),
+      {
+        status: 200,
+        statusText: "",
+        headers: new Map(),
+        body: new Blob([text]).stream(),
+      },
+      text.startsWith("SQLite") ? "database" : "dump",
+    );
     expect(contentsOf(dir)).toEqual({ file: text, ...kept });
   });
 
@@ -182,7 +214,8 @@ describe.skipIf(process.platform === "win32")("a download into an existing file"
 
   test("Ctrl-C during the copy ends the process only when the file is whole", () => {
     const { dir, path } = oldFile();
-    for (const own of [dir, path]) fs.chmodSync(own, 0o777);
+    fs.chmodSync(path, 0o666);
+    fs.chmodSync(dir, 0o555);
     const interrupted = `const readAt = output.handle.readAt.bind(output.handle);
       output.handle.readAt = (...given) => (process.kill(process.pid, "SIGINT"), readAt(...given));
       output.finish(); output.close(); setTimeout(() => {}, 20_000)`;
@@ -219,15 +252,22 @@ describe.skipIf(process.platform === "win32")("symbolic links", () => {
 describe.skipIf(process.platform === "win32")("in a process of an ordinary user", () => {
   test.each([
     ["a file in a read-only directory is replaced", 0o555, 0o666, {}, "new"],
-    ["a file is written even if there is no place for a draft", 0o555, 0o666, { TMPDIR: "/missing" }, "new"],
-    ["a shared file keeps its owner", 0o777, 0o666, {}, "new"],
+    ["a file is refused if there is no place for a draft", 0o555, 0o666, { TMPDIR: "/missing" }, "old"],
     ["a read-only file is refused", 0o777, 0o444, {}, "old"],
   ])("%s", (_, dirMode, fileMode, env, text) => {
     const { dir, path } = oldFile();
     fs.chmodSync(path, fileMode);
     fs.chmodSync(dir, dirMode);
-    expect(inProcess(path, undefined, env).stderr).toMatch(text === "old" ? /EACCES/ : /^$/);
+    expect(inProcess(path, undefined, env).stderr).toMatch(text === "old" ? /EACCES|Set TMPDIR/ : /^$/);
     expect([textOf(path), fs.statSync(path).uid, fs.readdirSync(dir)]).toEqual([text, process.getuid?.(), ["file"]]);
+  });
+
+  test("an empty file is written even if there is no place for a draft", () => {
+    const { dir, path } = oldFile();
+    fs.truncateSync(path);
+    fs.chmodSync(path, 0o666);
+    fs.chmodSync(dir, 0o555);
+    expect([inProcess(path, undefined, { TMPDIR: "/missing" }).stderr, textOf(path)]).toEqual(["", "new"]);
   });
 
   test("/dev/stdout is written directly", () => {

@@ -3,7 +3,6 @@ import { noFilesError, ReplicaReader, RestoreProgress, type RestoreTarget } from
 import { openStoreUrl } from "../../backup/objects/mod.ts";
 import {
   createHasher,
-  dataPaths,
   done,
   failed,
   fileNameError,
@@ -18,7 +17,6 @@ import {
   type DatabaseOutput,
   databaseCompanions,
   type Files,
-  lockStoppedDir,
   type RuntimePorts,
 } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
@@ -49,15 +47,6 @@ function obstacle(files: Files, { path, replaces, skipsExisting }: Omit<OutputFi
   const ending = ["", ...databaseCompanions].find((one) => files.exists(`${path}${one}`));
   if (ending === "" && skipsExisting) return skipped;
   return ending === undefined || replaces ? null : failed(`${path}${ending} exists; -force replaces it`);
-}
-
-/** Returns an error if the file is a running node's database, or null. */
-async function usedByNode({ files, process: system }: RuntimePorts, path: string): Promise<string | null> {
-  if (!path.endsWith(`/${dataPaths.databaseFile}`)) return null;
-  const unlock = await lockStoppedDir(files, system, parentOf(path));
-  if (unlock === null) return `${path} belongs to a running node; restore to another file, and send that to /db/load`;
-  unlock();
-  return null;
 }
 
 /** Intervals between reports of the progress: for a person, and for a log. */
@@ -104,10 +93,7 @@ async function carryOut(
   if (output === null) return listStates(reader, place.value.name);
   const outputs = await ports.loadOutputs();
   const path = system.resolvePath(output);
-  const fault =
-    fileNameError(path, system.os) ??
-    missingDir(ports.files, path) ??
-    (replaces ? await usedByNode(ports, path) : null);
+  const fault = fileNameError(path, system.os) ?? missingDir(ports.files, path);
   const file = { path, replaces, skipsExisting };
   const outcome = fault === null ? obstacle(ports.files, file) : failed(fault);
   if (outcome !== null) return outcome;

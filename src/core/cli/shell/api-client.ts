@@ -79,7 +79,7 @@ export class ApiClient {
   readonly #settings: ShellSettings;
   readonly #tls: ClientTls | null;
   readonly #headers: Readonly<Record<string, string>>;
-  /** The named database of all requests about data. Null: the default database. */
+  /** The named database of all requests about data. Null and `(default)` are the default database, but only the latter excludes the others. */
   database: string | null = null;
   readonly slots: KeySlots = new KeySlots(() => randomHex(this.#ports.entropy, 16), {
     nowMs: () => this.#ports.clock.nowMs(),
@@ -184,7 +184,8 @@ export class ApiClient {
 
   /** Sends the request, also to where a 301 points. */
   async #follow(request: ApiRequest): Promise<HttpClientResponse> {
-    const path = withDatabase(request.path, /^(?:db\/|boot)/.test(request.path) ? this.database : null);
+    const routes = this.database === protocolTexts.defaultDatabase ? /^(?:db\/backup|db\/load|boot)/ : /^(?:db\/|boot)/;
+    const path = withDatabase(request.path, routes.test(request.path) ? this.database : null);
     let url = request.base === undefined ? this.urlOf(path) : request.base + path;
     for (let redirects = 0; ; redirects++) {
       const response = await this.#sendTo(url, request);

@@ -24,10 +24,13 @@ export const unquoted = (argument: string): string => argument.replace(/^(["'])(
 export const pathOf = ({ files }: Session, argument: string): string =>
   unquoted(argument) === argument || files.exists(argument) ? argument : unquoted(argument);
 
-/** Parses `FILE [TABLE,…]`. As in rqlite, only a plain space separates the two, so names may contain other white space. */
+/** Parses `FILE [TABLE,…]`. As in rqlite, only a plain space separates words, so names may contain other white space. */
 export function dumpArguments(session: Session, argument: string): { readonly file: string; readonly tables: string } {
-  const [file, tables] = argument.matchAll(/("[^"]*"|'[^']*'|[^ ]*)(?: |$)/g);
-  return { file: pathOf(session, file?.[1] ?? ""), tables: unquoted(tables?.[1] ?? "") };
+  const [file = "", ...lists] = Array.from(
+    argument.matchAll(/("[^"]*"|'[^']*'|[^ ]*)(?: |$)/g),
+    (found) => found[1] ?? "",
+  );
+  return { file: pathOf(session, file), tables: lists.map(unquoted).filter(Boolean).join() };
 }
 
 /** Throws unless the user agrees. */

@@ -2,11 +2,12 @@ import { nearest } from "../../base/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
 import { type Command, confirm, dumpArguments, needed, pathOf, userSchema } from "./command.ts";
 import { isLooseDump } from "./dump-statements.ts";
+import { incompleteError } from "./loaded-files.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
 import { readScript } from "./script-file.ts";
-import { type ApiResponse, CommandError, levels, readAnswer, type Session, upload } from "./session.ts";
-import { isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
+import { type ApiResponse, CommandError, hasResults, levels, readAnswer, type Session, upload } from "./session.ts";
+import { type BackupKind, isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
 import { isCommand, isExit, splitScript } from "./statement-lines.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
 
@@ -46,12 +47,12 @@ async function sayTree(session: Session, path: string, key: string): Promise<voi
 }
 
 /** Saves an answer's body in a file. */
-async function download(session: Session, path: string, file: string, done: string): Promise<void> {
+async function download(session: Session, path: string, file: string, kind: BackupKind): Promise<void> {
   await session.client.send({ method: "GET", path }, async (response) => {
     if (response.status !== 200) throw errorOf(await readAnswer(response), ":");
     const output = openOutput(session, file, "replace");
-    await saveBody(output, response);
-    if (!output.isStdout) session.say(done);
+    await saveBody(output, response, kind);
+    if (!output.isStdout) session.say(`${kind === "database" ? "backup" : "SQL text"} file written successfully`);
   });
 }
 
@@ -60,15 +61,23 @@ const isGzip = (head: Uint8Array): boolean => head[0] === 0x1f && head[1] === 0x
 const targetOf = ({ client }: Session): string =>
   client.database === null ? `the whole database of ${client.host}` : `the database ${client.database}`;
 
-async function restore(session: Session, file: string): Promise<void> {
-  const { head, close } = openInput(session.files, file);
+/** Returns the first bytes of a file that is to be loaded. Throws if it holds only a part of a database. */
+function headOfWhole({ files, environment }: Session, file: string): Uint8Array {
+  const { head, close } = openInput(files, file);
   close();
+  const fault = isGzip(head) ? null : incompleteError(files, environment.outputs.targetOf(file));
+  if (fault !== null) throw new CommandError(fault);
+  return head;
+}
+
+async function restore(session: Session, file: string): Promise<void> {
+  const head = headOfWhole(session, file);
   const isSql = !isSqlite(head) && !isGzip(head);
   await confirm(session, isSql ? `Run the SQL in ${file}?` : `Replace ${targetOf(session)} with ${file}?`);
   // Forwarding a file of several gigabytes to the leader can take longer than the default timeout of 10 minutes.
   const answer = await upload(session, file, isSql ? "db/load" : "db/load?timeout=24h", isSql);
   if (answer.status === 401) throw new CommandError("unauthorized");
-  if (answer.status !== 200) throw new CommandError(`server responded with: ${answer.line}: ${answer.text.trim()}`);
+  if (!hasResults(answer)) throw new CommandError(`server responded with: ${answer.line}: ${answer.text.trim()}`);
   const parsed = parseVerbatim(answer.text);
   const results = listOf(parsed, "results");
   const error =
@@ -87,8 +96,7 @@ async function restore(session: Session, file: string): Promise<void> {
 }
 
 async function boot(session: Session, file: string): Promise<void> {
-  const { head, close } = openInput(session.files, file);
-  close();
+  const head = headOfWhole(session, file);
   if (!isSqlite(head) && !isGzip(head)) throw new CommandError(`${file} is not a valid SQLite file`);
   await confirm(session, `Replace ${targetOf(session)} with ${file}?`);
   const { status, text } = await upload(session, file, "boot", false);
@@ -158,12 +166,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "FILE",
     sentence: "Write a backup of the database into a file",
     run: (session, file) =>
-      download(
-        session,
-        "db/backup",
-        needed(pathOf(session, file), "an output file for the backup"),
-        "backup file written successfully",
-      ),
+      download(session, "db/backup", needed(pathOf(session, file), "an output file for the backup"), "database"),
   },
   blobarray: switchOf("blobarray", "Show BLOBs as arrays of bytes"),
   boot: {
@@ -190,7 +193,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
       const { file, tables } = dumpArguments(session, argument);
       needed(file, "an output file for the SQL text");
       const only = tables === "" ? "" : `&tables=${encodeURIComponent(tables)}`;
-      return download(session, `db/backup?fmt=sql${only}`, file, "SQL text file written successfully");
+      return download(session, `db/backup?fmt=sql${only}`, file, "dump");
     },
   },
   exit: { sentence: "Leave", run: () => undefined },

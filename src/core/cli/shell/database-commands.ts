@@ -1,4 +1,4 @@
-import { databaseNameError, friendlySize } from "../../base/mod.ts";
+import { databaseNameError, friendlySize, protocolTexts } from "../../base/mod.ts";
 import type { Command } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 
@@ -9,14 +9,18 @@ interface ListPage {
 
 const tooOld = "the node runs a version of quolite without named databases";
 
-/** Makes a named database that of all later statements. Throws CommandError and NoResponseError. */
+/** Makes a database that of all later statements. Throws CommandError and NoResponseError. */
 export async function useDatabase(session: Session, name: string): Promise<void> {
+  if (name !== protocolTexts.defaultDatabase) await checkName(session, name);
+  session.client.database = name;
+}
+
+async function checkName(session: Session, name: string): Promise<void> {
   const fault = databaseNameError(name);
   if (fault !== null) throw new CommandError(fault);
   // An older node would ignore the name. A user who may not read the list learns more with the first statement.
   const { status, text } = await session.ask({ method: "GET", path: `databases/${name}` });
   if (status === 404) throw new CommandError(text.trim() || tooOld);
-  session.client.database = name;
 }
 
 export const use: Command = {

@@ -6,6 +6,7 @@ import { databases, use } from "./database-commands.ts";
 import { guests } from "./guests-command.ts";
 import { importCommand } from "./import-command.ts";
 import { CommandError, type Session } from "./session.ts";
+import { checkDownload, edgeBytes } from "./shell-files.ts";
 import { allModes } from "./table-text.ts";
 import { tokens } from "./token-command.ts";
 import { goText } from "./verbatim-json.ts";
@@ -65,7 +66,8 @@ function outputPath(argument: string): string {
 
 /** Returns the tables that a pattern names, or none if the user may not list them. */
 async function tablesLike(session: Session, pattern: string): Promise<readonly string[]> {
-  const sql = `SELECT name FROM ${userSchema} WHERE type IN ('table', 'view') AND name LIKE ${literal(pattern)}`;
+  const sql = `SELECT name FROM ${userSchema} WHERE type IN ('table', 'view') AND name LIKE ${literal(pattern)}
+    AND (name NOT GLOB 'sqlite_*' OR name IN ('sqlite_sequence', 'sqlite_stat1'))`;
   try {
     return (await session.query(sql)).values.map(([name = null]) => goText(name));
   } catch (error) {
@@ -95,6 +97,13 @@ const dump = (rqlite: Command | undefined): Command => ({
     const path = `db/backup?fmt=sql${tables.length === 0 ? "" : `&tables=${encodeURIComponent([...new Set(tables)].join())}`}`;
     const { status, line, text } = await session.ask({ method: "GET", path, isUnlimited: true });
     if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
+    const bytes = new TextEncoder().encode(text);
+    checkDownload("dump", {
+      head: bytes.subarray(0, edgeBytes),
+      tail: bytes.subarray(-edgeBytes),
+      sizeBytes: bytes.length,
+    });
+    if (session.isPrinting) session.environment.outputs.protectStdout();
     session.result(text);
   },
 });

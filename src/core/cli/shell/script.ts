@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/mod.ts";
 import { codeOf, nameOf, tokensOf } from "../../sql/words/mod.ts";
 import { CarriedRowId } from "./carried-row-id.ts";
 import { definesOwnTable, insertsStatistics, needsLoad } from "./dump-statements.ts";
@@ -180,7 +181,7 @@ export class Script {
 
   async #askWithRowId(texts: readonly string[], ask: Ask): Promise<readonly Json[]> {
     const { database } = this.#session.client;
-    if (database === null) return ask(texts);
+    if (database === null || database === protocolTexts.defaultDatabase) return ask(texts);
     const carried = this.#rowIds.get(database) ?? new CarriedRowId();
     this.#rowIds.set(database, carried);
     const warning = carried.warningFor(texts);

@@ -128,6 +128,11 @@ export class Session {
     return ownModes.find((mode) => mode === this.settings.mode) ?? null;
   }
 
+  /** Whether the next result goes to stdout. */
+  get isPrinting(): boolean {
+    return this.#output === null && this.#once === null;
+  }
+
   /** Prints to stdout, wherever results go. */
   say(text: string): void {
     this.environment.print(`${text}\n`);
@@ -214,7 +219,7 @@ export class Session {
   get #window(): WindowSize | null {
     const { mode } = this.settings;
     const { rowsMax } = this.style;
-    const isCut = (mode === "box" || mode === "table") && rowsMax !== 0 && this.#output === null && this.#once === null;
+    const isCut = (mode === "box" || mode === "table") && rowsMax !== 0 && this.isPrinting;
     const size = isCut ? this.environment.window() : null;
     return size && { columns: size.columns, rows: rowsMax ?? Math.max(windowRowsLeast, size.rows - marginLines) };
   }
@@ -362,9 +367,13 @@ const numberOf = (value: Json | undefined): number =>
   value !== undefined && isNumber(value) ? Number(value["#number"]) : 0;
 const secondsOf = (value: Json): string => numberOf(value).toFixed(6);
 
+/** Whether the body has the results of statements, as it also does after a failed load. */
+export const hasResults = ({ status, text }: ApiResponse): boolean => status === 200 || /^\{\s*"results":/.test(text);
+
 /** Returns the results of the statements. Throws CommandError. */
-function resultsOf({ status, line, text }: ApiResponse): readonly Json[] {
-  if (status !== 200) {
+function resultsOf(answer: ApiResponse): readonly Json[] {
+  const { status, line, text } = answer;
+  if (!hasResults(answer)) {
     const message = `server responded with ${line}: ${text.trim()}`;
     throw [401, 403, 413, 501].includes(status) ? new RefusedError(message) : new CommandError(message);
   }

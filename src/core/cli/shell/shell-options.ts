@@ -1,4 +1,4 @@
-import { databaseNameError, done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
+import { databaseNameError, done, failed, type Outcome, parseGoDuration, protocolTexts } from "../../base/mod.ts";
 import type { ListedOption } from "../../config/mod.ts";
 import type { TransferTimeout } from "../../ports/mod.ts";
 import { connectionOptions, readNodeUrls, type TlsSettings } from "../connection/mod.ts";
@@ -232,7 +232,8 @@ function workOf(sorted: Arguments): Outcome<ShellWork> {
   const mode = allModes.find((name) => name === given.get("mode")) ?? null;
   if (mode === null && given.has("mode")) return failed(`ERR! --mode must be one of ${allModes.join(", ")}`);
   const database = given.get("database") ?? null;
-  const nameError = database === null ? null : databaseNameError(database);
+  const nameError =
+    database === null || database === protocolTexts.defaultDatabase ? null : databaseNameError(database);
   if (nameError !== null) return failed(`ERR! ${nameError}`);
   const separator = given.get("separator")?.replace(/^\\t$/, "\t") ?? null;
   if (mode === "csv" && separator !== null && !/^[^\w"'.+\-\r\n]$/.test(separator))

@@ -1,7 +1,8 @@
 /** Tests the shell with a whole node in this process. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { runShell } from "../../../../src/core/cli/shell/mod.ts";
 import type { HttpClient, Program, Terminal } from "../../../../src/core/ports/mod.ts";
@@ -323,8 +324,10 @@ test.each([
   ["a slash in its list of tables", "slash.sql", " in/out,pet"],
 ])(".dump accepts %s, as in 0.2.0", async (_, name, tables) => {
   const file = join(dir, name);
+  const node = await emptyNode();
+  await node.exec("CREATE TABLE pet(a); CREATE TABLE [in/out](a)");
   for (const program of ["quolite", "rqlite"] as const) {
-    expect((await run([], { program, input: [`.dump ${file}${tables}`] })).out).toContain("written successfully");
+    expect((await run([], { node, program, input: [`.dump ${file}${tables}`] })).out).toContain("written successfully");
     expect(readFileSync(file, "utf8")).toContain("CREATE TABLE pet");
     rmSync(file);
   }
@@ -477,4 +480,93 @@ test("the shell repeats a write whose response a proxy has lost, and reports the
   writeFileSync(join(dir, "once.csv"), "a\n1\n");
   const { error } = await run([`.import ${join(dir, "once.csv")}`], { node });
   expect(error).toContain("upstream reset; whether this request was carried out is unknown");
+});
+
+async function emptyNode(): Promise<typeof db> {
+  const node = await open({ memory: true });
+  onTestFinished(() => node.close());
+  return node;
+}
+
+test("with named databases, a dump has to name one, and (default) never reaches a whole file", async () => {
+  const node = await emptyNode();
+  const [file, backup] = [join(dir, "default.sql"), join(dir, "all.sqlite")];
+  await node.exec("CREATE TABLE own(a); INSERT INTO own VALUES('tea')");
+  await node.fetch("/databases/acme", { method: "POST" });
+  for (const command of [".dump", `.dump ${file}`, ".dump own"])
+    expect(await run([command], { node })).toMatchObject({ code: 1, error: expect.stringContaining(".use (default)") });
+  expect(existsSync(file)).toBe(false);
+  const lines = [`.dump ${file}`, "DROP TABLE own", `.read ${file}`, "DROP TABLE own", `.restore ${file}`];
+  expect(await run(["-d", "(default)", ...lines], { node })).toMatchObject({ code: 0 });
+  expect((await run(["SELECT a FROM own"], { node })).out).toBe("tea\n");
+  expect((await run([`.backup ${backup}`], { node })).code).toBe(0);
+  for (const command of [".backup", ".restore", ".boot"])
+    expect((await run([".use (default)", `${command} ${backup}`], { node })).code).toBe(1);
+});
+
+test(".dump takes all the tables after its file, and keeps the old file if one of them is unknown", async () => {
+  const file = join(dir, "some.sql");
+  const node = await emptyNode();
+  await node.exec("CREATE TABLE pet(a); CREATE TABLE log(a); CREATE TABLE other(a)");
+  expect((await run([`.dump ${file} PET, log`], { node })).code).toBe(0);
+  const whole = readFileSync(file, "utf8");
+  expect(whole.match(/CREATE TABLE \w+/g)).toEqual(["CREATE TABLE log", "CREATE TABLE pet"]);
+  expect(await run([`.dump ${file} pet logs`], { node })).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('"logs"'),
+  });
+  expect(readFileSync(file, "utf8")).toBe(whole);
+});
+
+test.each(["", "<html>Please sign in</html>", "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TA"])(
+  "the response %j passes for no backup or dump",
+  async (body) => {
+    const file = join(dir, "good");
+    writeFileSync(file, "good");
+    const node = { fetch: async () => new Response(body) };
+    for (const command of [`.backup ${file}`, `.dump ${file}`, ".dump"])
+      expect(await run([command], { node })).toMatchObject({ code: 1, out: "" });
+    expect(readFileSync(file, "utf8")).toBe("good");
+  },
+);
+
+test("a contentless index survives .dump and .read, and a failed load shows the SQL error", async () => {
+  const [source, node] = [await emptyNode(), await emptyNode()];
+  const file = join(dir, "index.sql");
+  await source.exec("CREATE VIRTUAL TABLE docs USING fts5(a, content=''); INSERT INTO docs(rowid, a) VALUES(7, 'tea')");
+  await source.exec("CREATE TABLE a(b)");
+  await run([`.dump ${file}`], { node: source });
+  expect((await run([`.read ${file}`, "SELECT rowid FROM docs('tea')"], { node })).out).toMatch(/^7$/m);
+  for (const command of [".read", ".restore"]) {
+    const { code, error } = await run([`${command} ${file}`], { node });
+    expect([code, error.split("\n")[0]]).toEqual([1, "Error: table a already exists"]);
+  }
+});
+
+test.each([".restore", ".boot"])("%s loads a database only if its file has all of it", async (command) => {
+  const node = await emptyNode();
+  const home = mkdtempSync(join(dir, "app-"));
+  const [file, link] = [join(home, "db.sqlite"), join(home, "link")];
+  symlinkSync(file, link);
+  const errorOf = async (path = file): Promise<string> => (await run([`${command} ${path}`], { node })).error;
+  using app = new DatabaseSync(file);
+  app.exec("PRAGMA journal_mode = WAL; CREATE TABLE t(a)");
+  for (const path of [file, link]) expect(await errorOf(path)).toContain(`may lack the changes in ${file}-wal`);
+  app.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+  expect(await errorOf()).toBe("");
+  app.exec("PRAGMA journal_mode = PERSIST; PRAGMA cache_size = 1; BEGIN; INSERT INTO t VALUES(zeroblob(1000000))");
+  expect(await errorOf()).toContain("may hold half of a transaction");
+  app.exec("COMMIT");
+  expect([existsSync(`${file}-journal`), await errorOf()]).toEqual([true, ""]);
+  const writing: Start["node"] = {
+    fetch(...request) {
+      app.exec("INSERT INTO t VALUES(zeroblob(100000))");
+      return node.fetch(...request);
+    },
+  };
+  expect((await run([`${command} ${file}`], { node: writing })).code).toBe(1);
+  expect((await run(["SELECT count(*) FROM t"], { node })).out).toBe("1\n");
+  mkdirSync(join(home, "raft"));
+  writeFileSync(join(home, "raft/node.json"), "{}");
+  expect(await errorOf()).toContain("belongs to a node");
 });
