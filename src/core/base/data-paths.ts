@@ -122,7 +122,7 @@ const layout: Record<Directory, readonly Row[]> = {
     ["secured", "identity"],
     ["second-cluster", "identity"],
     ["scope", "identity"],
-    [/^[a-z-]+\.conflict$/, "identity"],
+    [/^[a-z-]+\.(?:conflict|standby)$/, "identity"],
   ],
   lock: [["held", "lock"]],
 };
