@@ -112,9 +112,9 @@ export interface CallArguments {
   readonly heartbeat: {
     readonly to: Addressee;
   } & Pick<AppendEntries, "term" | "prevLogIndex" | "prevLogTerm" | "leaderCommit" | "round">;
-  /** Asks by how much the database could grow on the node's disk. Needs the ability of this name. */
+  /** Asks by how much the database could grow on the node's disk. */
   readonly "disk-room": Nothing;
-  /** Asks for the largest database that the node's disk can hold beside the log. Needs the ability of this name. */
+  /** Asks for the largest database that the node's disk can hold beside the log. */
   readonly "database-room": Nothing;
   /** Asks for the node's wall clock. Nodes of 0.2.0 reply `unsupported`. */
   readonly clock: Nothing;
@@ -124,7 +124,7 @@ export interface CallArguments {
   readonly workload: { readonly to: NodeId; readonly question: WorkloadQuestion };
   /** Asks the leader to record row changes for another hour at least. */
   readonly "keep-capturing": Nothing;
-  /** Asks the leader to allow named databases. Needs the ability `databases`. */
+  /** Asks the leader to allow named databases. */
   readonly "use-databases": Nothing;
   /** Asks for the last `ClusterSettings.erasure` that the node has completed. Nodes up to commit 4db68345 do not know this call. */
   readonly erased: Nothing;
@@ -132,7 +132,7 @@ export interface CallArguments {
   readonly identity: { readonly name: string };
   /**
    * The leader's part of a request for a lease. `prepare` precedes a grant, and ignores `id`. `await` delays its reply by up to `waitMs`
-   * while the lease exists. Needs the ability `leases`.
+   * while the lease exists.
    */
   readonly lease: {
     readonly step: "prepare" | "renew" | "release" | "await";
@@ -158,7 +158,7 @@ export interface CallArguments {
   };
   /** The same with requests of libSQL's clients, which older nodes don't know. */
   readonly pipeline: CallArguments["statements"];
-  /** The same for a named database, or for a catalog operation. Needs the ability of this name. */
+  /** The same for a named database, or for a catalog operation. */
   readonly databases: CallArguments["statements"];
   /** The same with a client's idempotency key. Nodes up to commit 4db68345 do not know this call. */
   readonly once: CallArguments["statements"];
