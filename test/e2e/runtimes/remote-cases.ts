@@ -35,14 +35,14 @@ export async function withNode<T>(open: Open, options: OpenOptions, use: (url: s
 /** Returns an `open` that empties the node's database, and gives a client of it. A node for each case would take long. */
 const emptying =
   (open: Open, url: string): Open =>
-  async ({ schema }) => {
+  async ({ schema, withoutClusterKey }) => {
     const db = await open({ url });
     const tables = await db.query<{ name: string }>(
       "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY rowid DESC",
     );
     for (const { name } of tables) await db.execute(sql`DROP TABLE ${sql.identifier(name)}`);
     await db.close();
-    return open({ url, schema });
+    return open({ url, schema, withoutClusterKey });
   };
 
 /** Returns a stream that ends in the line behind its first commit. */
