@@ -1,5 +1,6 @@
-import type { ReplicaSource, ShippingOptions } from "../backup/log/mod.ts";
-import type { CheckedFile, Receiver, Restore, RestoredNode, RestoreSource } from "../backup/scheduled/mod.ts";
+import type { IdentityFile } from "../backup/age/mod.ts";
+import type { ReplicaSource, RestoreAgain, ShippingOptions } from "../backup/log/mod.ts";
+import type { CheckedFile, Origin, Receiver, Restore, RestoredNode, RestoreSource } from "../backup/scheduled/mod.ts";
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
@@ -10,10 +11,11 @@ import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
 
 const retryMs = 5_000;
-/** How long a second restore waits for requests in progress. */
-const drainMsMax = 5_000;
 
-type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataDir">;
+type RestoreConfig = Pick<
+  Config,
+  "autoBackupFile" | "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataDir"
+>;
 
 /** Restores a new node's initial database from `-auto-restore` or `-restore-from`. The code is loaded only with those flags. */
 export class AutoRestore {
@@ -23,10 +25,12 @@ export class AutoRestore {
   #source: RestoreSource | null = null;
   #replica: ReplicaSource | null = null;
   #restore: Restore | null = null;
-  #receiver: Omit<Receiver, "say"> | null = null;
-  #repeating: Promise<void> | null = null;
   #identityPaths: readonly string[] = [];
-  #restoredFrom: string | null = null;
+  #identityFile: IdentityFile | null = null;
+  /** The source from which the cluster is about to be started, or was. Null if this process restores none. */
+  #used: RestoreSource | null = null;
+  /** Whether this node has loaded its own download, which may be of another state than the other founders'. */
+  #hasLoaded = false;
   /** Whether the source is the newest state of a backup replica. */
   #isContinuation = false;
 
@@ -38,24 +42,19 @@ export class AutoRestore {
 
   /** True until the restore has finished. Anything that clients wrote before then would be lost. */
   get isInProgress(): boolean {
-    return this.#source !== null || this.#repeating !== null;
+    return this.#source !== null;
   }
 
-  /** Resolves when the second restore of an overlapping deployment has ended, in whatever way. Null unless one is in progress. */
-  get repeating(): Promise<void> | null {
-    return this.#repeating;
-  }
-
-  /** Name of the backup that the cluster was started from, or null if this process restored none. */
-  get restoredFrom(): string | null {
-    return this.#restoredFrom;
+  /** Null unless this process starts the cluster from a backup. */
+  get origin(): Origin | null {
+    return this.#used?.origin ?? null;
   }
 
   /** Finds out what to restore. An error is fatal. */
   async load({ autoRestoreFile, restoreFrom, dataDir, ...config }: RestoreConfig): Promise<Outcome<null>> {
     this.#identityPaths = config.backupIdentityFiles;
     if (autoRestoreFile !== null) {
-      const source = await this.#readFile(autoRestoreFile);
+      const source = await this.#readFile(autoRestoreFile, config.autoBackupFile !== null);
       if (!source.ok) return failed(`failed to download auto-restore file: ${source.error}`);
       this.#source = source.value;
     }
@@ -69,12 +68,14 @@ export class AutoRestore {
     return done(null);
   }
 
-  async #readFile(path: string): Promise<Outcome<RestoreSource>> {
+  async #readFile(path: string, needsUploader: boolean): Promise<Outcome<RestoreSource>> {
     const text = readNamedFile(this.#ports.files, path);
     if (!text.ok) return failed(`failed to read auto-restore file: ${text.error}`);
     const { BackupSource, parseRestorePlan } = await import("../backup/scheduled/mod.ts");
     const plan = parseRestorePlan(text.value, storeSources(this.#ports));
-    return plan.ok ? done(new BackupSource(plan.value)) : failed(`failed to parse auto-restore file: ${plan.error}`);
+    if (!plan.ok) return failed(`failed to parse auto-restore file: ${plan.error}`);
+    for (const warning of plan.value.warnings) this.#log.log("downloader", `${path}: ${warning}`);
+    return done(new BackupSource(plan.value, needsUploader));
   }
 
   async #openReplica({ url, at }: NonNullable<Config["restoreFrom"]>, dir: string): Promise<Outcome<ReplicaSource>> {
@@ -92,65 +93,65 @@ export class AutoRestore {
   async prepare(host: NodeHost, local: LocalOperations, signal: AbortSignal): Promise<Outcome<null>> {
     if (this.#source === null) return done(null);
     const { Restore } = await import("../backup/scheduled/mod.ts");
-    const { IdentityFile } = await import("../backup/age/mod.ts");
-    const { clock, timers, files, gunzip } = this.#ports;
-    const identity = new IdentityFile(files, "-backup-identity", this.#identityPaths);
+    const { clock, timers, gunzip } = this.#ports;
+    const identity = await this.#identity();
     const ports = { identity, gunzip, clock, timers, log: this.#log, metrics: this.#metrics, signal };
-    const node = restoredNode(host, local, this.#isContinuation, ports);
-    this.#receiver = { identity, gunzip, check: node.check, received: () => undefined };
-    this.#restore = new Restore(this.#source, node, ports);
+    this.#restore = new Restore(this.#source, this.#restoredNode(host, local, signal), ports);
     const prepared = await this.#restore.prepare();
     if (!this.#restore.hasFile) this.#source = null;
+    this.#used = this.#source;
     return prepared;
   }
 
   async finish(): Promise<void> {
-    const isRestored = (await this.#restore?.finish()) ?? false;
-    if (isRestored) this.#restoredFrom = this.#source?.name ?? null;
+    const end = (await this.#restore?.finish()) ?? "empty";
+    if (end === "empty") this.#used = null;
+    this.#hasLoaded = end === "loaded";
     this.#source = null;
   }
 
-  /** Describes the restore from a backup replica, for the log shipper. */
-  replicaState(host: NodeHost, signal: AbortSignal): ShippingOptions["restored"] {
-    const [replica, receiver] = [this.#replica, this.#receiver];
-    if (replica === null || receiver === null) return null;
+  /** Describes this process's restore from the backup replica with this name, or returns null if it has made none. */
+  restoredFrom(name: string): ShippingOptions["restored"] {
+    const replica = this.#replica;
+    if (replica?.name !== name || this.#used !== replica) return null;
+    return { txid: this.#hasLoaded ? replica.txid : 0, point: replica.point };
+  }
+
+  /** Returns how to load the newest state of the backup replica with this name, or null unless `-restore-from` asks for that state. */
+  repeater(name: string, host: NodeHost, local: LocalOperations, signal: AbortSignal): RestoreAgain | null {
+    const replica = this.#replica;
+    if (replica?.name !== name || !this.#isContinuation) return null;
+    const { timers, gunzip } = this.#ports;
     const say = (text: string): void => this.#log.log("downloader", text);
-    const { timers, clock } = this.#ports;
-    const again = async (isUnchanged: () => boolean): Promise<number | null> => {
-      // A transaction could neither commit nor roll back once requests are refused.
-      if (host.writeLock.isTaken) say(`${replica.name} has newer data; waiting for a transaction before restoring it`);
-      while (host.writeLock.isTaken && isUnchanged() && !signal.aborted) await delay(timers, 20);
-      if (!isUnchanged()) return null;
-      const ended = Promise.withResolvers<void>();
-      this.#repeating = ended.promise;
-      try {
-        // The load would discard a write that was admitted earlier and commits just before it.
-        for (
-          const endMs = clock.monotonicMs() + drainMsMax;
-          host.requestsInFlight > 0 || host.writeLock.isTaken;
-          await delay(timers, 20)
-        )
-          if (clock.monotonicMs() > endMs)
-            throw new Error("requests in progress keep this node from loading its newer data");
-        const file = await replica.download({ ...receiver, say }, signal);
-        if (!file.ok) throw new Error(file.error);
-        // The file itself counts as a request.
-        if (!isUnchanged() || host.requestsInFlight > 1) {
-          file.value.drop();
-          return null;
-        }
-        const fault = await file.value.load();
-        if (fault !== null) throw new Error(`failed to load its newer data: ${fault}`);
-        say(`restored ${replica.name} again, because it had newer data`);
-        // The shipper learns of the load from the log.
-        await delay(timers, 0);
-        return replica.txid;
-      } finally {
-        this.#repeating = null;
-        ended.resolve();
+    const { check } = this.#restoredNode(host, local, signal);
+    return async (isUnchanged) => {
+      const receiver: Receiver = { identity: await this.#identity(), gunzip, check, received: () => undefined, say };
+      const file = await replica.download(receiver, signal);
+      if (!file.ok) throw new Error(file.error);
+      // A member that joined later knows nothing of the restore, and may have led and accepted a write.
+      if (!isUnchanged()) {
+        file.value.drop();
+        return null;
       }
+      const fault = await file.value.load();
+      if (fault !== null) throw new Error(`failed to load its newer data: ${fault}`);
+      say(`restored ${replica.name} again, because it had newer data`);
+      // The shipper learns of the load from the log.
+      await delay(timers, 0);
+      return replica.txid;
     };
-    return { txid: replica.txid, again: this.#isContinuation ? again : null };
+  }
+
+  /** A key file may be a pipe, which can be read only once. */
+  async #identity(): Promise<IdentityFile> {
+    const age = await import("../backup/age/mod.ts");
+    this.#identityFile ??= new age.IdentityFile(this.#ports.files, "-backup-identity", this.#identityPaths);
+    return this.#identityFile;
+  }
+
+  #restoredNode(host: NodeHost, local: LocalOperations, signal: AbortSignal): RestoredNode {
+    const { clock, timers } = this.#ports;
+    return restoredNode(host, local, this.#isContinuation, { clock, timers, log: this.#log, signal });
   }
 }
 

@@ -1,7 +1,7 @@
-import type { ShippedNode } from "../backup/log/mod.ts";
-import { isOutboundAddress, present } from "../base/mod.ts";
+import type { ShippedNode, Standby } from "../backup/log/mod.ts";
+import { isJsonObject, isOutboundAddress, parseJson, present } from "../base/mod.ts";
 import { type NodeHost, readRecovery } from "../cluster/host/mod.ts";
-import { type RuntimePorts, readText, replaceText } from "../ports/mod.ts";
+import { type Files, type RuntimePorts, readText, replaceText } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import { ownCaller } from "../service/mod.ts";
 
@@ -17,22 +17,47 @@ interface BackupTarget {
   readonly dataDir: string;
 }
 
+const standbyPath = ({ dataDir, flag }: BackupTarget): string => `${dataDir}/raft/${flag}.standby`;
+
+/** Returns null unless the node is on standby for this target. Throws FileError. */
+export function readStandby(files: Files, target: BackupTarget): Standby | null {
+  const parsed = parseJson(readText(files, standbyPath(target)) ?? "");
+  if (!parsed.ok || !isJsonObject(parsed.value) || parsed.value.name !== target.name) return null;
+  const { txid, checksum, point } = parsed.value;
+  return { txid: Number(txid), checksum: BigInt(String(checksum)), point: typeof point === "string" ? point : null };
+}
+
 /** Returns the node as its backups see it. Throws FileError. */
 export function backupWriter(
   host: NodeHost,
   local: LocalOperations,
   { files, clock }: Pick<RuntimePorts, "files" | "clock">,
-  { flag, name, dataDir }: BackupTarget,
+  target: BackupTarget,
 ): ShippedNode {
+  const { flag, name, dataDir } = target;
   const recovery = readRecovery(files, dataDir);
   const conflictPath = `${dataDir}/raft/${flag}.conflict`;
   let isInConflict = readText(files, conflictPath) === name;
+  let standby = readStandby(files, target);
   return {
     committedLog: host.committedLog,
     snapshots: host.snapshots,
     packer: host.packer,
     get clusterId() {
       return present(host.clusterId, "a leader knows its cluster");
+    },
+    get knowsClusterId() {
+      return host.clusterId !== null;
+    },
+    get standby() {
+      return standby;
+    },
+    set standby(next) {
+      if (next === standby) return;
+      const path = standbyPath(target);
+      if (next === null) files.remove(path);
+      else replaceText(files, path, JSON.stringify({ name, ...next, checksum: String(next.checksum) }), "synced");
+      standby = next;
     },
     get recovery() {
       return recovery === null || host.clusterId === null ? null : { ...recovery, clusterId: host.clusterId };
@@ -50,7 +75,6 @@ export function backupWriter(
     },
     isLeader: () => host.isOpen && host.cluster.role === "leader",
     isOnlyVoter: () => host.cluster.configuration.members.every(({ id, voter }) => voter === (id === host.cluster.id)),
-    clientWrites: () => host.clientWrites,
     readClocks: () => {
       // Read replicas are often away, so voters come first. The links of outbound-only ones may be metered.
       const others = host.cluster.others

@@ -1,12 +1,12 @@
 import type { Recipients } from "../backup/age/mod.ts";
 import type { StoreSources } from "../backup/objects/mod.ts";
-import type { BackupPlan, ScheduledBackup } from "../backup/scheduled/mod.ts";
-import { done, failed, type Outcome } from "../base/mod.ts";
+import type { BackupPlan, Origin, ScheduledBackup } from "../backup/scheduled/mod.ts";
+import { done, failed, messageOf, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics, Registry } from "../metrics/mod.ts";
-import type { Files, Logger, RuntimePorts } from "../ports/mod.ts";
-import type { LocalOperations } from "../requests/local/mod.ts";
+import { type Files, type Logger, type RuntimePorts, unlessAborted, withTimeLimit } from "../ports/mod.ts";
+import { gateRefusal, type LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject, Service } from "../service/mod.ts";
 import { AutoRestore, isNewNode } from "./auto-restore.ts";
 import { backupWriter } from "./backup-writer.ts";
@@ -15,6 +15,8 @@ import { storeSources } from "./store-sources.ts";
 
 /** Memory for the recent states, with which the newest backup is compared: enough for about 100,000 entries. */
 const historyBytesMax = 1024 * 1024;
+/** How long an unreachable store may delay the creation of a cluster. */
+const startCheckMsMax = 5_000;
 
 /** Backups by `-auto-backup`. Their code is loaded only with that flag. */
 class AutoBackup {
@@ -40,9 +42,17 @@ class AutoBackup {
     const { parseBackupPlan } = await import("../backup/scheduled/mod.ts");
     const plan = await parseBackupPlan(text.value, sources);
     if (!plan.ok) return failed(`failed to parse auto-backup file: ${plan.error}`);
+    for (const warning of plan.value.warnings) this.#log.log("uploader", `${path}: ${warning}`);
     this.#plan = plan.value;
     this.#recipients = recipients;
     return done(null);
+  }
+
+  /** See `checkBackupStart`. */
+  async checkStart(clusterId: string, origin: Origin | null, signal: AbortSignal): Promise<string | null> {
+    if (this.#plan === null) return null;
+    const { checkBackupStart } = await import("../backup/scheduled/mod.ts");
+    return checkBackupStart(this.#plan, { clusterId, origin }, signal);
   }
 
   /** Starts the backups if a file was loaded. `signal` is aborted when the node begins to stop. */
@@ -50,7 +60,7 @@ class AutoBackup {
     host: NodeHost,
     local: LocalOperations,
     service: Service,
-    { dataDir, isRestored }: { readonly dataDir: string; readonly isRestored: boolean },
+    { dataDir, origin }: { readonly dataDir: string; readonly origin: Origin | null },
     signal: AbortSignal,
   ): Promise<void> {
     if (this.#plan === null) return;
@@ -66,7 +76,8 @@ class AutoBackup {
     const time = new BackupClock(clock, writer, (text) => this.#log.log("uploader", text));
     const node = {
       service,
-      isRestored,
+      origin,
+      acceptsWrites: () => gateRefusal(host) === null,
       writer,
       lineage,
       time,
@@ -173,26 +184,49 @@ export class Backups {
     return this.#mayLackVolume;
   }
 
-  /** See `AutoRestore.repeating`. */
-  get repeatedRestore(): Promise<void> | null {
-    return this.#restore.repeating;
-  }
-
   /** Downloads the backup for a new node. An error is fatal. */
   prepare(host: NodeHost, local: LocalOperations, signal: AbortSignal): Promise<Outcome<null>> {
     this.#mayLackVolume = isNewNode(host) && (this.#writesBackups || this.#restore.isInProgress);
+    this.#isSettling = this.#shipping.isOnStandby(this.#dataDir);
     return this.#restore.prepare(host, local, signal);
+  }
+
+  /** Only a cluster that continues a backup replica also stands in for the replica's earlier owners. */
+  get #origin(): Origin | null {
+    const { origin } = this.#restore;
+    const isBranch = origin?.type === "replica" && !this.#shipping.continues(this.#restore);
+    return isBranch ? { ...origin, hasPredecessor: false } : origin;
+  }
+
+  /** Returns why this node must not create the cluster with this ID, or null. Call it after `prepare`. */
+  async foundingRefusal(clusterId: string, stopping: AbortSignal): Promise<string | null> {
+    if (!this.#writesBackups) return null;
+    const ask = (flag: string, check: (signal: AbortSignal) => Promise<string | null>): Promise<string | null> =>
+      withTimeLimit(this.#ports.timers, startCheckMsMax, (limit) => {
+        const signal = AbortSignal.any([stopping, limit]);
+        return unlessAborted(signal, check(signal));
+      }).catch((error: unknown) => {
+        // Each upload is checked too, so the backup is safe anyway.
+        this.#log.log("quolite", `starting without knowing whether ${flag} finds a backup: ${messageOf(error)}`);
+        return null;
+      });
+    const [replicated, scheduled] = await Promise.all([
+      ask("-replicate", (signal) => this.#shipping.checkStart(clusterId, this.#restore, signal)),
+      ask("-auto-backup", (signal) => this.#scheduled.checkStart(clusterId, this.#origin, signal)),
+    ]);
+    return replicated ?? scheduled;
   }
 
   /** Loads the backup if this node is the first leader, then starts backups. Call once the node has joined its cluster. */
   async start(host: NodeHost, local: LocalOperations, service: Service, signal: AbortSignal): Promise<void> {
     await this.#restore.finish();
     if (signal.aborted) return;
-    const isRestored = this.#restore.restoredFrom !== null;
-    this.#isSettling = isRestored;
-    await this.#shipping.start(host, local, this.#dataDir, this.#restore, signal);
+    const origin = this.#origin;
+    const dataDir = this.#dataDir;
+    this.#isSettling ||= origin !== null;
+    await this.#shipping.start(host, local, { dataDir, mayLackVolume: this.#mayLackVolume }, this.#restore, signal);
     this.#isSettling = false;
-    await this.#scheduled.start(host, local, service, { dataDir: this.#dataDir, isRestored }, signal);
+    await this.#scheduled.start(host, local, service, { dataDir, origin }, signal);
   }
 
   /** Ships the last changes. Call once no client can write any more. Returns an error if they may be lost. */

@@ -9,18 +9,20 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject } from "../service/mod.ts";
 import type { AutoRestore } from "./auto-restore.ts";
-import { backupWriter } from "./backup-writer.ts";
+import { backupWriter, readStandby } from "./backup-writer.ts";
 
 /** Memory for the changes of the last minutes. */
 const historyBytesMax = 32 * 1024 * 1024;
 const historyBytesLeast = 1024 * 1024;
+
+type FlagOptions = Omit<ShippingOptions, "restored" | "restoreAgain" | "mayLackVolume">;
 
 /** Log shipping to a backup replica (`-replicate`). Its code is loaded only with that flag. */
 export class Shipping {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
   readonly #registry: Registry;
-  #plan: { readonly replica: BackupReplica; readonly options: Omit<ShippingOptions, "restored"> } | null = null;
+  #plan: { readonly replica: BackupReplica; readonly options: FlagOptions } | null = null;
   #shipper: LogShipper | null = null;
   /** A node with `-restore-from` may run in a container, whose disk doesn't outlive it. */
   #mayLoseDisk = false;
@@ -59,25 +61,48 @@ export class Shipping {
     return done(null);
   }
 
+  /** Whether an earlier process has left this node on standby. Throws FileError. */
+  isOnStandby(dataDir: string): boolean {
+    if (this.#plan === null) return false;
+    return readStandby(this.#ports.files, { flag: "replicate", name: this.#plan.replica.name, dataDir }) !== null;
+  }
+
+  /** Whether this process has restored the backup replica to which it ships. */
+  continues(restore: AutoRestore): boolean {
+    return this.#plan !== null && restore.restoredFrom(this.#plan.replica.name) !== null;
+  }
+
+  /** See `checkReplicaStart`. */
+  async checkStart(clusterId: string, restore: AutoRestore, signal: AbortSignal): Promise<string | null> {
+    if (this.#plan === null) return null;
+    const { replica, options } = this.#plan;
+    const { checkReplicaStart } = await import("../backup/log/mod.ts");
+    const cluster = { clusterId, restored: restore.restoredFrom(replica.name), mayReplace: options.mayReplace };
+    return checkReplicaStart(replica, cluster, signal);
+  }
+
   /** Ships whenever this node leads. Call once it is in its cluster. */
   async start(
     host: NodeHost,
     local: LocalOperations,
-    dataDir: string,
+    { dataDir, mayLackVolume }: { readonly dataDir: string; readonly mayLackVolume: boolean },
     restore: AutoRestore,
     signal: AbortSignal,
   ): Promise<void> {
     if (this.#plan === null) return;
     const { replica, options } = this.#plan;
-    const restored = restore.restoredFrom === replica.name ? restore.replicaState(host, signal) : null;
+    const restored = restore.restoredFrom(replica.name);
+    const restoreAgain = restore.repeater(replica.name, host, local, signal);
     const { LogShipper } = await import("../backup/log/mod.ts");
     const { clock, timers } = this.#ports;
     const node = backupWriter(host, local, this.#ports, { flag: "replicate", name: replica.name, dataDir });
     const ports = { clock, timers, log: this.#log };
-    this.#shipper = new LogShipper(replica, node, { ...options, restored }, ports);
+    this.#shipper = new LogShipper(replica, node, { ...options, restored, restoreAgain, mayLackVolume }, ports);
+    host.writeGate = this.#shipper;
     this.#shipper.start();
     addMetrics(this.#registry, this.#shipper);
-    await this.#shipper.settled();
+    // A single node's clients have no other node to try, so it is not ready before it knows whether it accepts writes.
+    if (node.isOnlyVoter()) await this.#shipper.settled();
   }
 
   /** Ships the last changes if this node leads. Returns an error if that fails and they may be lost. */

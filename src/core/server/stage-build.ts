@@ -45,6 +45,7 @@ export function build(base: NodeBase, input: BuildInput): Built {
     finished: () => servicesOf(base),
     createGuests: (hub) => clients?.createGuests(hub, hasher) ?? null,
     isRestoring: () => base.backups.isRestoring || host.copy.isLost,
+    foundingRefusal: (clusterId) => base.backups.foundingRefusal(clusterId, life.stopping),
     mayLackVolume: () => base.backups.mayLackVolume,
     backedUp: () => base.service.backedUp(),
     readDirectly: async (sql) => (threads === "onDemand" ? directReads().query(sql, []) : null),

@@ -167,32 +167,30 @@ describe("scheduled backups on an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
   });
 
-  variant(
-    "an idle leader logs that a restored test cluster has overwritten its backup, and reclaims it after the next write",
-    async () => {
-      const { file, dir } = dirPlan({ interval: "1s" });
-      const production = await idle(file);
-      const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
-      await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
-      await eventually(() => expect(production.output).toContain("has replaced this cluster's backup"));
-      await post(production.url, "/db/execute", ["CREATE TABLE later (a)"]);
-      await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
-      expect(drill.output).toContain("is still uploading there");
-      expect(textIn(dir)).not.toContain("drill");
-    },
-  );
+  variant("a cluster never overwrites the backup of one that was restored from it", async () => {
+    const { file, dir } = dirPlan();
+    const old = await idle(file);
+    const successor = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
+    await post(successor.url, "/db/execute", ["CREATE TABLE successor (a)"]);
+    await eventually(() => expect(old.output).toContain("from which this one does not descend"));
+    const { num_uploads_fail: before = 0 } = await varsOf(old.url);
+    await post(old.url, "/db/execute", ["CREATE TABLE later (a)"]);
+    await eventually(async () => expect((await varsOf(old.url)).num_uploads_fail).toBeGreaterThan(before + 2));
+    expect((await varsOf(old.url)).num_uploads_ok).toBe(1);
+    expect(textIn(dir)).toContain("successor");
+  });
 
-  variant(
-    "an idle leader never overwrites a scheduled backup that a successor cluster has uploaded to the same location",
-    async () => {
-      const { file, dir } = dirPlan();
-      const { url } = await idle(file);
-      await idle(file, "successor");
-      await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
-      expect((await varsOf(url)).num_uploads_ok).toBe(1);
-      expect(textIn(dir)).toContain("successor");
-    },
-  );
+  test("a node that has lost its disk exits beside its backup, and names the flag that restores it", async () => {
+    const { file } = dirPlan();
+    await (await idle(file)).end("SIGKILL");
+    const dir = join(workspace(), "data");
+    const empty = await ServerProcess.launch({ runtime: "bun", dir, flags: ["-auto-backup", file] });
+    expect(await empty.ended).toBe(1);
+    expect(empty.output).toMatch(/holds the backup of another cluster.*-auto-restore/);
+    const { url } = await startNode("bun", dir, ["-auto-backup", file, "-auto-restore", file]);
+    expect(await post(url, "/db/execute", ["INSERT INTO production VALUES (1)"])).not.toContain("error");
+    await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  });
 
   test("an idle leader never overwrites a newer backup that an older release has uploaded", async () => {
     const { file, dir } = dirPlan();

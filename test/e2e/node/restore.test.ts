@@ -111,15 +111,15 @@ test("quolite restore keeps the write-ahead log of a database that it can't repl
   expect(readFileSync(`${output}-wal`, "utf8")).toBe("the newest commits");
 });
 
-test("quolite restore refuses to replace the database of a running node", async () => {
+test("quolite restore refuses to replace the database of a node, running or stopped", async () => {
   const dir = join(workspace(), "data");
   const server = await startNode(anyRuntime, dir);
   const output = join(dir, "db.sqlite");
   const { status, stderr } = restore(anyRuntime, "-force", "-o", output, url);
-  expect([status, stderr]).toEqual([1, expect.stringContaining(`${output} belongs to a running node`)]);
+  expect([status, stderr]).toEqual([1, expect.stringContaining(`${output} belongs to a node's data directory`)]);
   expect(restore(anyRuntime, "-o", join(dir, "other.db"), url).status).toBe(0);
   await server.end("SIGKILL");
-  expect(restore(anyRuntime, "-force", "-o", output, url).status).toBe(0);
+  expect(restore(anyRuntime, "-force", "-o", output, url).status).toBe(1);
 });
 
 test("quolite restore -if-db-not-exists leaves an existing file alone, without opening the replica", () => {
@@ -172,11 +172,10 @@ test("quolite restore -if-replica-exists ignores a missing replica, but fails on
   expect(readdirSync(tempDir)).toEqual(["cut", "empty", "file", "gap", "old"]);
 });
 
-test("quolite restore creates its output file according to the umask", () => {
+test("quolite restore creates a private file", () => {
   const tempDir = workspace();
-  writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
   restore("bun", "-o", join(tempDir, "out.db"), url);
-  expect(statSync(join(tempDir, "out.db")).mode).toBe(statSync(join(tempDir, "usual")).mode);
+  expect(statSync(join(tempDir, "out.db")).mode & 0o777).toBe(0o600);
 });
 
 test("quolite restore leaves no file behind if the replica is damaged or missing", () => {

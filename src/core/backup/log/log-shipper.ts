@@ -11,18 +11,23 @@ import { changesLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
 import { type Recovery, runningPace, Succession } from "./succession.ts";
-import { type OwnedReplica, type Restored, Takeover } from "./takeover.ts";
+import {
+  type OwnedReplica,
+  type Refusal,
+  type RestoreAgain,
+  type Standby,
+  Takeover,
+  type TakeoverNode,
+} from "./takeover.ts";
 
-export interface ShippedNode extends LineageNode, ClockPeers {
+export interface ShippedNode extends LineageNode, ClockPeers, TakeoverNode {
   readonly packer: FilePacker;
   /** Read this only on the leader, because a node that has just joined still has to learn the ID from the log. */
   readonly clusterId: string;
+  readonly knowsClusterId: boolean;
   /** Null unless this node was recovered with `raft/peers.json`. */
   readonly recovery: Recovery | null;
   isLeader(): boolean;
-  isOnlyVoter(): boolean;
-  /** Counts the writes that clients have begun on this node. */
-  clientWrites(): number;
 }
 
 export interface ShippingOptions {
@@ -35,8 +40,20 @@ export interface ShippingOptions {
   /** Whether the operator allows taking over another cluster's backup replica. */
   readonly mayReplace: boolean;
   /** Null unless the cluster has just been restored from this backup replica. */
-  readonly restored: Restored | null;
+  readonly restored: Omit<Standby, "checksum"> | null;
+  /** Null unless `-restore-from` names this replica's newest state. */
+  readonly restoreAgain: RestoreAgain | null;
+  /** Whether this process began with an empty data directory. */
+  readonly mayLackVolume: boolean;
   readonly historyBytesMax: number;
+}
+
+/** The last attempt to get the backup replica, if it has failed. Times are monotonic. */
+interface RefusedAttempt extends Refusal {
+  readonly beganMs: number;
+  /** The time of the next attempt, unless the need changes before. */
+  readonly untilMs: number;
+  readonly hadNeed: boolean;
 }
 
 interface ShippingPorts {
@@ -48,7 +65,7 @@ interface ShippingPorts {
 /** Bounds of the delay between two attempts to get the backup replica. The upper one also limits the delay after a failure. */
 const pauseMsMin = 500;
 const pauseMsMax = 10_000;
-/** A successor without changes asks at the shortest delay for this long, which outlasts the overlap of a deployment. */
+/** A successor without need asks at the shortest delay for this long, which outlasts the overlap of a deployment. */
 const eagerMs = 600_000;
 /** By default, a stopping node tries for this long, plus the time that an owner has to answer. */
 const finishMs = 5_000;
@@ -56,7 +73,7 @@ const finishMs = 5_000;
 const blockedPauseMs = 60_000;
 /** A step that takes this long is logged, because a request to a hanging store takes minutes to time out. */
 const slowMs = 30_000;
-/** A restored node stops waiting for the owner's answer after this long. */
+/** A restored node's start, and a client's write, stop waiting for the owner's answer after this long. */
 const settleMsMax = 20_000;
 /** A store that takes longer to tell its time is ignored, because the reading would be inexact. */
 const readClockMsMax = 2_000;
@@ -84,9 +101,9 @@ export class LogShipper {
   readonly #time: BackupClock;
   readonly #startedMs: number;
   readonly #checkEveryMs: number;
-  /** Why this node last failed to get the backup replica, and the monotonic time of its next attempt, unless its changes call for one earlier. */
-  #refusal: { readonly type: "waiting" | "blocked"; readonly untilMs: number; readonly hadChanges: boolean } | null =
-    null;
+  #refusal: RefusedAttempt | null = null;
+  /** The wait that all callers of `settled` share. */
+  #settling: Promise<void> | null = null;
   /** Null unless this node is the leader and has read the backup replica's position. */
   #session: ShippingSession | null = null;
   #isProbed = false;
@@ -125,9 +142,10 @@ export class LogShipper {
     });
     const { clock } = ports;
     const { signal } = this.#closing;
-    const { mayReplace, restored } = options;
+    const { mayReplace, mayLackVolume, restored, restoreAgain } = options;
+    if (restored !== null) node.standby = { ...restored, checksum: state?.checksum ?? 0n };
     const deps = { node, replica, lineage: this.#lineage, succession: this.#succession, clock, signal, say };
-    this.#takeover = new Takeover({ ...deps, mayReplace, uploads: () => this.#uploads }, restored, state);
+    this.#takeover = new Takeover({ ...deps, mayReplace, mayLackVolume, restoreAgain, uploads: () => this.#uploads });
   }
 
   get #uploads(): number {
@@ -140,20 +158,40 @@ export class LogShipper {
     void this.#defend();
   }
 
-  /**
-   * Resolves once a restored single node knows whether it gets the backup replica. It should accept no writes before, because it may have no
-   * other durable storage.
-   */
-  async settled(): Promise<void> {
+  /** Why this node accepts no writes, or null if it does. */
+  get writeRefusal(): string | null {
+    if (!this.#takeover.refusesWrites) return null;
+    const cause = this.#report.fault ?? "it is still taking that over";
+    return `this node accepts no writes, because it can't upload them to ${this.#replica.name}: ${cause}`;
+  }
+
+  /** Call this before a client's write is refused. It hastens the takeover, and resolves like `settled`. */
+  requestWrites(): Promise<void> {
+    this.#takeover.isWanted = true;
+    return this.settled();
+  }
+
+  /** Resolves once this node accepts writes, or knows that it won't soon. */
+  settled(): Promise<void> {
+    this.#settling ??= this.#settle().finally(() => {
+      this.#settling = null;
+    });
+    return this.#settling;
+  }
+
+  async #settle(): Promise<void> {
     const { clock, timers } = this.#ports;
-    const endMs = clock.monotonicMs() + settleMsMax;
-    const isUndecided = (): boolean =>
-      this.#takeover.isSuccessor &&
-      !this.#succession.wasRefused &&
-      this.#refusal?.type !== "blocked" &&
-      this.failures === 0;
-    while (isUndecided() && this.#node.isOnlyVoter() && clock.monotonicMs() < endMs && !this.#finishing.signal.aborted)
-      await delay(timers, 50);
+    const beganMs = clock.monotonicMs();
+    while (this.#isUndecided(beganMs) && clock.monotonicMs() < beganMs + settleMsMax) await delay(timers, 50);
+  }
+
+  /** An owner that answered before `sinceMs` may have stopped by then. */
+  #isUndecided(sinceMs: number): boolean {
+    if (!this.#takeover.refusesWrites || this.#finishing.signal.aborted) return false;
+    if (this.#failures > 0 || (!this.#isProbed && this.#report.isFailing)) return false;
+    const refusal = this.#refusal;
+    if (refusal?.hadNeed !== this.#takeover.hasNeed) return true;
+    return refusal.type === "answered" ? refusal.beganMs <= sinceMs : refusal.type === "waiting";
   }
 
   /** Ships the final changes if this node is the leader, and stops. Tries for `limitMs`, or for the default time. Returns what the backup replica lacks, or null. */
@@ -183,7 +221,6 @@ export class LogShipper {
 
   #committed(entry: CommittedEntry): void {
     this.#session?.committed(entry);
-    this.#takeover.committed(entry);
     if (this.#takeover.hasChanges && this.#node.isLeader()) this.#oldestMs ??= this.#ports.clock.monotonicMs();
   }
 
@@ -193,12 +230,19 @@ export class LogShipper {
       await delay(timers, pauseMs, isLast ? this.#closing.signal : this.#finishing.signal);
       isLast = this.#finishing.signal.aborted;
       const beganMs = clock.monotonicMs();
-      const stepMs = await this.#step();
+      const stepMs = Math.min(await this.#step(), this.#stepMsMax);
       // The store may come back, and the owner may be stopping too.
-      const hasHope = this.#failures > 0 || (this.#takeover.isSuccessor && this.#refusal?.type === "waiting");
+      const hasHope =
+        this.#failures > 0 || (this.#takeover.isSuccessor && (this.#refusal?.type ?? "blocked") !== "blocked");
       if (this.#closing.signal.aborted || (isLast && stepMs > 0 && !(hasHope && this.#oldestMs !== null))) return;
       pauseMs = Math.max(0, beganMs + (isLast ? Math.min(stepMs, pauseMsMin) : stepMs) - clock.monotonicMs());
     }
+  }
+
+  /** A long `-replicate-interval` must not prolong the refusal of writes. */
+  get #stepMsMax(): number {
+    if (!this.#takeover.refusesWrites) return Number.POSITIVE_INFINITY;
+    return this.#failures > 0 ? pauseMsMax : runningPace.lookEveryMs;
   }
 
   /** Refuses claims while this node ships, also during long uploads and intervals. The steps report the store's failures. */
@@ -240,6 +284,7 @@ export class LogShipper {
       if (!this.#isProbed) return intervalMs;
       // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
       if (this.#node.recovery !== null) await this.#succession.claim(this.#node.recovery);
+      if (!isShipper && this.#node.knowsClusterId) await this.#takeover.follow(this.#node.clusterId);
       if (!isShipper && this.#oldestMs !== null) {
         // A deposed leader stays responsible for its changes until another one has taken the replica over.
         if ((await this.#replica.owner(this.#closing.signal)).clusterId !== this.#node.clusterId) return intervalMs;
@@ -309,11 +354,11 @@ export class LogShipper {
     const { clock } = this.#ports;
     const { intervalMs } = this.#options;
     const isStopping = this.#finishing.signal.aborted;
-    const hadChanges = this.#takeover.hasChanges;
-    const restMs = this.#refusal?.hadChanges === hadChanges ? this.#refusal.untilMs - clock.monotonicMs() : 0;
+    const hadNeed = this.#takeover.hasNeed;
+    const restMs = this.#refusal?.hadNeed === hadNeed ? this.#refusal.untilMs - clock.monotonicMs() : 0;
     if (restMs > 0 && !isStopping) return Math.min(restMs, intervalMs);
     // A node that is stopping has no use for newer data.
-    if (isStopping && this.#takeover.isSuccessor && !hadChanges) return intervalMs;
+    if (isStopping && this.#takeover.isSuccessor && !this.#takeover.hasChanges) return intervalMs;
     const beganMs = clock.monotonicMs();
     const outcome = await this.#takeover.attempt(this.#node.clusterId, isStopping);
     this.#refusal = null;
@@ -326,12 +371,13 @@ export class LogShipper {
         return 0;
       case "unsure":
         return intervalMs;
+      case "answered":
       case "waiting":
       case "blocked": {
         this.#report.stopped(outcome.reason, this.#lacksSinceMs);
-        const isEager = this.#takeover.isSuccessor && (hadChanges || beganMs - this.#startedMs < eagerMs);
+        const isEager = this.#takeover.isSuccessor && (hadNeed || beganMs - this.#startedMs < eagerMs);
         const pauseMs = outcome.type === "blocked" ? blockedPauseMs : isEager ? pauseMsMin : pauseMsMax;
-        this.#refusal = { type: outcome.type, untilMs: beganMs + pauseMs, hadChanges };
+        this.#refusal = { ...outcome, beganMs, untilMs: beganMs + pauseMs, hadNeed };
         return Math.min(pauseMs, intervalMs);
       }
     }

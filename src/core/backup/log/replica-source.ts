@@ -2,10 +2,11 @@ import { createHasher, type Outcome } from "../../base/mod.ts";
 import { type Clock, type FileHandle, fileStream, type Timers } from "../../ports/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
-import type { CheckedFile, Receiver, RestoreSource } from "../scheduled/mod.ts";
+import type { CheckedFile, Origin, Receiver, RestoreSource } from "../scheduled/mod.ts";
+import { BackupReplica } from "./replica.ts";
 import { ReplicaReader } from "./replica-reader.ts";
 import { RestoreProgress } from "./restore-progress.ts";
-import type { RestoreTarget } from "./restore-target.ts";
+import { type RestoreTarget, restoreTargetText } from "./restore-target.ts";
 
 interface ReplicaSourcePorts {
   readonly clock: Clock;
@@ -28,6 +29,9 @@ export class ReplicaSource implements RestoreSource {
   readonly continuesOnFailure = false;
   /** The state that was downloaded last. */
   txid = 0;
+  origin: Origin | null = null;
+  /** The point that `-restore-at` names, or null. */
+  readonly point: string | null;
   readonly #place: ReplicaPlace;
   readonly #target: RestoreTarget;
   readonly #ports: ReplicaSourcePorts;
@@ -36,6 +40,7 @@ export class ReplicaSource implements RestoreSource {
     this.name = place.name;
     this.#place = place;
     this.#target = target;
+    this.point = restoreTargetText(target);
     this.#ports = ports;
   }
 
@@ -44,6 +49,8 @@ export class ReplicaSource implements RestoreSource {
     const reader = new ReplicaReader(this.#place, identity, await createHasher(), this.#ports, signal);
     const progress = new RestoreProgress(clock, reportIntervalMs, say);
     say(`downloading ${this.name}`);
+    const { clusterId, inheritedTxid } = await new BackupReplica(this.#place).owner(signal);
+    this.origin = { type: "replica", clusterId, hasPredecessor: inheritedTxid > 0 };
     const file = this.#ports.openTemporary();
     const restored = await reader
       .restore(this.#target, file, {

@@ -21,6 +21,9 @@ const ownerFile = "quolite-cluster";
 const claimFile = "quolite-claim";
 const probeFile = "quolite-probe";
 const presenceFile = "quolite-presence";
+const rollbacksFile = "quolite-rollbacks";
+/** The replica remembers this many rollbacks. */
+const rollbacksMax = 100;
 /** Bytes read from the end of a file to get its page index, enough for a few hundred pages. */
 const tailBytesMin = 4096;
 /** Maximum number of page indexes read concurrently. */
@@ -49,7 +52,7 @@ export interface ReplicaOwner {
   readonly clusterId: string | null;
   /** ID of a cluster that takes over once the owner is gone, or null. */
   readonly successorId: string | null;
-  /** The successor's state. Releases before 0.5.0 record none. */
+  /** The successor's state, or null if it shares none with the replica. */
   readonly shared: SharedState | null;
   /** The last TXID from before the owner took over, or 0. That file's entry belongs to another log. */
   readonly inheritedTxid: number;
@@ -62,6 +65,14 @@ interface ReplicaClaim {
   readonly recoveredMs: number;
   /** Any leader that ships there closes the claim, which uses it up if it is the claimant and otherwise refuses it. */
   readonly isOpen: boolean;
+}
+
+/** A cluster has continued the backup replica from a restore point. */
+export interface Rollback {
+  /** The point as `-restore-at` has named it; see `restoreTargetText`. */
+  readonly point: string;
+  /** The newest TXID before the rollback. */
+  readonly replacedTxid: number;
 }
 
 /** What the owner last said about itself. "running" promises a quick answer to a claim. Litestream and 0.3.0 say nothing, and 0.4.0 reads "quiet" as that. */
@@ -209,6 +220,20 @@ export class BackupReplica {
 
   setClaim({ clusterId, recoveredMs, isOpen }: ReplicaClaim, signal: AbortSignal): Promise<void> {
     return this.#writeLines(claimFile, [clusterId, recoveredMs, isOpen ? "open" : "closed"], false, signal);
+  }
+
+  /** Returns the recorded rollbacks, oldest first. */
+  async rollbacks(signal: AbortSignal): Promise<readonly Rollback[]> {
+    return (await this.#readLines(rollbacksFile, signal)).flatMap((line) => {
+      const [point, replaced] = line.split(" ");
+      return point ? { point, replacedTxid: Number(replaced) } : [];
+    });
+  }
+
+  async addRollback(added: Rollback, signal: AbortSignal): Promise<void> {
+    const others = (await this.rollbacks(signal)).filter(({ point }) => point !== added.point);
+    const lines = [...others, added].map(({ point, replacedTxid }) => `${point} ${replacedTxid}`);
+    await this.#writeLines(rollbacksFile, lines.slice(-rollbacksMax), false, signal);
   }
 
   /** Lists the files of all levels, or of one. */

@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { parseTxid, type Txid } from "../../storage/ltx/mod.ts";
+import { parseTxid, type Txid, txidText } from "../../storage/ltx/mod.ts";
 
 /** The state of a replica that is to be restored. */
 export type RestoreTarget =
@@ -7,6 +7,12 @@ export type RestoreTarget =
   | { readonly type: "txid"; readonly txid: Txid }
   /** The newest state before this Unix time. */
   | { readonly type: "time"; readonly timeMs: number };
+
+/** Spells a restore point in one way, without spaces. Returns null for the newest state. */
+export function restoreTargetText(target: RestoreTarget): string | null {
+  if (target.type === "newest") return null;
+  return target.type === "txid" ? txidText(target.txid) : new Date(target.timeMs).toISOString();
+}
 
 const time =
   /^(\d{4})-(\d\d)-(\d\d)[T ]((?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?) ?(?:Z|UTC|([-+]\d\d)(?::?(\d\d))?)$/i;

@@ -14,8 +14,8 @@ export interface Recovery {
 
 export type ClaimState = "none" | "pending" | "granted" | "refused";
 
-/** How urgently a successor needs the backup replica: it has no changes, has some, or is stopping with some. */
-export type Need = "none" | "changes" | "stopping";
+/** How urgently a successor needs the backup replica: not at all, for writes that it has or was asked for, or because it is stopping. */
+export type Need = "none" | "writes" | "stopping";
 
 /** How often an owner looks for a claim, and the time within which it refuses one. 0.3.0 is always quiet. */
 export const runningPace = { lookEveryMs: 1_000, answerMs: 4_000 };
@@ -80,7 +80,7 @@ export class Succession {
     const readMs = this.#clock.monotonicMs();
     const claim = await this.#replica.claim(this.#signal);
     if (claim?.isOpen) {
-      const graceMs = this.wasRefused && need === "changes" ? runningPace.answerMs : 0;
+      const graceMs = this.wasRefused && need === "writes" ? runningPace.answerMs : 0;
       return this.#openMs(claim.recoveredMs, readMs) >= (mayBeDrill ? objectionMs : this.ownerAnswerMs + graceMs);
     }
     this.wasRefused ||=

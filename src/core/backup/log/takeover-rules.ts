@@ -4,8 +4,8 @@
  * A restore gets the state that was uploaded last, so a cluster that takes a replica replaces its owner's data. Who may do so depends on where
  * the cluster's own data comes from. A *successor* was restored from the replica or has shipped to it, and takes over once the owner is gone.
  * Any other cluster needs permission, which is `-replicate-takeover` or a granted claim after a recovery, and then still waits for a minute
- * without uploads, unless the replica is empty. A successor replaces its owner's newer data only to save writes of its own, and otherwise has
- * to catch up first.
+ * without uploads, unless the replica is empty. A successor never replaces a state that it lacks: it restores that state first, and needs
+ * permission if it can't.
  *
  * Timeouts can mistake a slow owner for a dead one. That does not damage the replica, because a file is stored only if its name is still free,
  * and the new owner appends its state to the old one's, which remains a restore point.
@@ -37,16 +37,21 @@ export interface TakeoverFacts extends ReplicaFacts {
   readonly isOwnerGone: boolean;
   /** The time since the newest upload. */
   readonly silentMs: number;
-  /** The newest TXID if the replica is ahead of a successor that has no write to save, and otherwise null. */
+  /** The newest TXID if a successor lacks that state and is not meant to discard it, and otherwise null. */
   readonly missedTxid: Txid | null;
+  /** Whether the successor can restore the newest state without losing a write. */
+  readonly canCatchUp: boolean;
+  /** Whether the database has changed since it was last restored or shipped. */
+  readonly hasChanges: boolean;
 }
 
 export type TakeoverDecision =
   | { readonly type: "acquire" }
   /** The owner may still be running. */
   | { readonly type: "wait" }
-  /** Taking over would replace newer data for nothing. */
-  | { readonly type: "catch-up"; readonly txid: Txid }
+  | { readonly type: "catch-up" }
+  /** Taking over would replace a state that this successor lacks and can't restore. */
+  | { readonly type: "behind"; readonly txid: Txid }
   /** This cluster is no successor, and has no permission. */
   | { readonly type: "foreign" };
 
@@ -62,14 +67,18 @@ function isAbandoned({ isLateUpload, isOwnerGone, presence, silentMs }: Takeover
 }
 
 export function decideTakeover(facts: TakeoverFacts): TakeoverDecision {
-  const { missedTxid } = facts;
-  const isBehind = missedTxid !== null;
-  if (isBehind && (isAbandoned(facts) || facts.presence === "stopped")) return { type: "catch-up", txid: missedTxid };
-  if (isFree(facts)) return { type: "acquire" };
+  const { missedTxid, canCatchUp } = facts;
   const hasPermission = facts.mayReplace || facts.claim === "granted";
+  // Both clusters have acknowledged writes then, and the predecessor's stay in a restore point.
+  const mustChoose = facts.isLateUpload && facts.hasChanges;
+  if (missedTxid !== null && !mustChoose && (canCatchUp || !hasPermission)) {
+    if (!isAbandoned(facts) && facts.presence !== "stopped") return { type: "wait" };
+    return canCatchUp ? { type: "catch-up" } : { type: "behind", txid: missedTxid };
+  }
+  if (isFree(facts)) return { type: "acquire" };
   if (facts.isSuccessor) {
     if (isAbandoned(facts)) return { type: "acquire" };
-    if (isBehind || !hasPermission) return { type: "wait" };
+    if (!hasPermission) return { type: "wait" };
   } else {
     if (!hasPermission) return { type: "foreign" };
     if (facts.newestState === "none") return { type: "acquire" };

@@ -1,5 +1,4 @@
 import type { Clock } from "../../ports/mod.ts";
-import type { CommittedEntry } from "../../service/mod.ts";
 import { type LtxHeader, type Txid, txidText } from "../../storage/ltx/mod.ts";
 import { type DamagedFile, findDamage } from "./file-check.ts";
 import type { Lineage } from "./lineage.ts";
@@ -19,24 +18,33 @@ import { decideTakeover, isFree, type ReplicaFacts } from "./takeover-rules.ts";
 /** How long I/O errors have to last before they count as damage. */
 const ioRetryMs = 30_000;
 
-/** The restore from the backup replica with which this process began. */
-export interface Restored {
-  readonly txid: number;
-  /**
-   * Loads the newest state, unless `isUnchanged` fails first. Resolves to the TXID, or to null if it loaded nothing. Null if the
-   * operator chose a restore point.
-   */
-  readonly again: ((isUnchanged: () => boolean) => Promise<number | null>) | null;
+/** The state of a node that was restored from the backup replica, and whose cluster has not owned it yet. */
+export interface Standby extends SharedState {
+  /** The point that `-restore-at` has named, or null. */
+  readonly point: string | null;
+}
+
+/** Loads the newest state, unless `isUnchanged` fails first. Resolves to the TXID, or to null if it loaded nothing. */
+export type RestoreAgain = (isUnchanged: () => boolean) => Promise<number | null>;
+
+export interface TakeoverNode {
+  /** It survives restarts. */
+  standby: Standby | null;
+  isOnlyVoter(): boolean;
 }
 
 interface TakeoverDeps {
-  readonly node: { isOnlyVoter(): boolean; clientWrites(): number };
+  readonly node: TakeoverNode;
   readonly replica: BackupReplica;
   readonly lineage: Lineage;
   readonly succession: Succession;
   readonly clock: Clock;
   /** Whether the operator allows taking over another cluster's backup replica. */
   readonly mayReplace: boolean;
+  /** Whether this process began with an empty data directory. */
+  readonly mayLackVolume: boolean;
+  /** Null unless `-restore-from` names this replica's newest state. */
+  readonly restoreAgain: RestoreAgain | null;
   readonly signal: AbortSignal;
   say(text: string): void;
   /** Returns the number of level 0 files that this node has stored. */
@@ -61,8 +69,13 @@ type TakeoverOutcome =
   | { readonly type: "changed" }
   /** This node may be a deposed leader, or may still be catching up. */
   | { readonly type: "unsure" }
-  /** "waiting" ends when the owner is gone, and "blocked" only with a write or the operator's help. */
-  | { readonly type: "waiting" | "blocked"; readonly reason: string };
+  | Refusal;
+
+/** "answered" and "waiting" end when the owner is gone, which in the first case is known to be running. "blocked" needs the operator or a client. */
+export interface Refusal {
+  readonly type: "answered" | "waiting" | "blocked";
+  readonly reason: string;
+}
 
 /** What an attempt knows before it lists the replica's files. */
 interface Standing {
@@ -97,18 +110,20 @@ interface Findings {
  *   upload. A recovered cluster's claim is *granted* if nobody refuses it for 30 seconds.
  * - `quolite-presence` says whether the owner looks for claims every second, looks rarely, or has stopped.
  *
+ * Two clusters that both acknowledge writes can't both keep them. A restored successor is therefore on *standby*: it refuses writes until it is
+ * the owner, so that it can restore whatever its predecessor adds in the meantime.
+ *
  * A copy of a data directory has the owner's ID, so a leader also checks that its database descends from the newest file (`lineage.ts`).
  */
 export class Takeover {
   isSuccessor: boolean;
   /** Null if unknown, in which case the whole database counts as unshipped. */
   shared: SharedState | null;
+  /** Whether a client has tried to write while that was refused, which suggests that this cluster is more than a drill. */
+  isWanted = false;
   readonly #deps: TakeoverDeps;
-  readonly #startIndex: number;
-  /** Null once this cluster has owned the replica: what replaced its data there may be a drill's, so it must not load that. */
-  #restored: Restored | null;
-  /** The count of clients' writes at the restore. Null once an entry may have come from a client. */
-  #writesAtRestore: number | null = 0;
+  /** Whether this node has found that the replica is not its cluster's, and has not continued it since. */
+  #isShutOut = false;
   /** The state with which this node last recorded itself as the successor. Writing it only once keeps two successors from competing. */
   #recorded: SharedState | null = null;
   /** The newest TXID, and the monotonic time at which this node first saw it. */
@@ -120,13 +135,10 @@ export class Takeover {
   /** The monotonic time from which each file's header has given I/O errors, by its key. */
   readonly #failingSinceMs = new Map<string, number>();
 
-  /** `start` is the database after the restore. */
-  constructor(deps: TakeoverDeps, restored: Restored | null, start: Pick<CommittedEntry, "index" | "checksum"> | null) {
-    this.#startIndex = start?.index ?? 0;
+  constructor(deps: TakeoverDeps) {
     this.#deps = deps;
-    this.#restored = restored;
-    this.isSuccessor = restored !== null;
-    this.shared = restored && { txid: restored.txid, checksum: start?.checksum ?? 0n };
+    this.shared = deps.node.standby;
+    this.isSuccessor = this.shared !== null;
   }
 
   /** Whether the database has changed since it was last restored or shipped. */
@@ -135,16 +147,30 @@ export class Takeover {
     return pageCount > 0 && checksum !== this.shared?.checksum;
   }
 
-  /** A restored node's housekeeping, such as ending the owner's leases, is not worth replacing newer data for. */
-  committed({ index, pages, checksum }: CommittedEntry): void {
-    if (this.#restored === null || this.shared === null || index <= this.#startIndex) return;
-    const isHousekeeping =
-      pages !== "all" && this.#deps.node.isOnlyVoter() && this.#deps.node.clientWrites() === this.#writesAtRestore;
-    if (isHousekeeping) this.shared = { ...this.shared, checksum };
-    else this.#writesAtRestore = null;
+  /** Whether this cluster has writes to upload, or clients that want to write. */
+  get hasNeed(): boolean {
+    return this.hasChanges || this.isWanted;
+  }
+
+  /** Whether a write would be lost, because it can't be uploaded and this node's disk may not outlive it. */
+  get refusesWrites(): boolean {
+    const { node, mayLackVolume, mayReplace } = this.#deps;
+    return node.standby !== null || (this.#isShutOut && mayLackVolume && !mayReplace && node.isOnlyVoter());
+  }
+
+  /** Ends a follower's standby once its cluster is the owner, so that it needs no store to accept writes when it is elected. */
+  async follow(clusterId: string): Promise<void> {
+    const { node, replica, signal } = this.#deps;
+    if (node.standby !== null && (await replica.owner(signal)).clusterId === clusterId) node.standby = null;
   }
 
   async attempt(clusterId: string, isStopping: boolean): Promise<TakeoverOutcome> {
+    const outcome = await this.#attempt(clusterId, isStopping);
+    this.#isShutOut ||= "reason" in outcome;
+    return outcome;
+  }
+
+  async #attempt(clusterId: string, isStopping: boolean): Promise<TakeoverOutcome> {
     const { replica, succession, mayReplace, signal } = this.#deps;
     const owner = await replica.owner(signal);
     const isOwn = owner.clusterId === clusterId;
@@ -167,8 +193,8 @@ export class Takeover {
   }
 
   #need(isStopping: boolean): Need {
-    if (!this.hasChanges) return "none";
-    return isStopping ? "stopping" : "changes";
+    if (!this.hasNeed) return "none";
+    return isStopping ? "stopping" : "writes";
   }
 
   async #isOwnerGone({ clusterId, owner, presence, need }: Standing): Promise<boolean> {
@@ -239,7 +265,7 @@ export class Takeover {
     files: readonly ReplicaFile[],
     newest: StoredHeader | null,
   ): Promise<OwnedReplica> {
-    const { replica, succession } = this.#deps;
+    const { node, replica, succession } = this.#deps;
     const snapshot = newestOf(files, snapshotLevel);
     const snapshotHeader = snapshot && (await this.#headerUnlessDamaged(snapshot));
     const needsReencryption = replica.needsReencryption([newest, snapshotHeader]);
@@ -250,19 +276,26 @@ export class Takeover {
     );
     await succession.own(clusterId);
     this.isSuccessor = false;
-    this.#restored = null;
+    this.isWanted = false;
+    this.#isShutOut = false;
+    node.standby = null;
     const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== newest?.pageSize;
     return { type: "owned", files, newest, isBroken, needsReencryption, damaged };
   }
 
   /** Tries to get a replica that has no owner, or belongs to another cluster or to a copy of this one. */
   async #contest(standing: Standing, findings: Findings): Promise<TakeoverOutcome> {
-    const { succession, mayReplace } = this.#deps;
+    const { node, succession, mayReplace, restoreAgain } = this.#deps;
     const { clusterId, owner, isOwn, presence } = standing;
     const { file, newest, conflict, isOtherGone } = findings;
     // A copy of a data directory has the same ID, so only its files show that it has taken the replica.
     this.isSuccessor ||= this.shared !== null;
-    const { isSuccessor } = this;
+    // An owner that has uploaded nothing leaves nothing to descend from, so it only has to be gone.
+    if (!this.isSuccessor && !mayReplace && file === null && owner.clusterId !== null) {
+      this.isSuccessor = true;
+      return { type: "changed" };
+    }
+    const { isSuccessor, hasChanges } = this;
     const held = this.#replicaFacts(standing, newest);
     const silentMs = this.#silentMs(file);
     const awaitsCopy = isSuccessor && isOwn && !held.isLateUpload;
@@ -270,17 +303,20 @@ export class Takeover {
     const needsPermission = !isSuccessor && !isFree(held);
     const claim = needsPermission ? await succession.stateOf(clusterId, isOwn ? newest : null) : "none";
     const lacked = held.newestState === "unknown" ? newest : null;
-    const missedTxid = lacked !== null && this.#isBehind(lacked) ? lacked.last : null;
+    const missedTxid = isSuccessor && lacked !== null && this.#isBehind(lacked) ? lacked.last : null;
+    const canCatchUp = restoreAgain !== null && node.standby?.point === null && !hasChanges;
 
-    const facts = { ...held, isSuccessor, mayReplace, claim, presence, isOwnerGone, silentMs, missedTxid };
-    const decision = decideTakeover(facts);
+    const own = { isSuccessor, mayReplace, claim, missedTxid, canCatchUp, hasChanges };
+    const decision = decideTakeover({ ...held, ...own, presence, isOwnerGone, silentMs });
     switch (decision.type) {
       case "acquire":
         return this.#acquire(standing, file?.last ?? 0, lacked);
       case "wait":
         return this.#wait(standing);
       case "catch-up":
-        return this.#catchUp(decision.txid);
+        return this.#catchUp();
+      case "behind":
+        return { type: "blocked", reason: this.#behindText(decision.txid) };
       case "foreign":
         return foreign(owner.clusterId, clusterId, conflict, claim);
     }
@@ -301,7 +337,9 @@ export class Takeover {
     inheritedTxid: number,
     lacked: LtxHeader | null,
   ): Promise<TakeoverOutcome> {
-    const { replica, signal, say } = this.#deps;
+    const { node, replica, signal, say } = this.#deps;
+    const point = node.standby?.point ?? null;
+    if (point !== null) await replica.addRollback({ point, replacedTxid: inheritedTxid }, signal);
     await replica.setOwner({ clusterId, successorId: null, shared: null, inheritedTxid }, owner, signal);
     this.#uploadsWhenAcquired = this.#deps.uploads();
     if (lacked?.entry && lacked.last !== this.shared?.txid)
@@ -317,31 +355,30 @@ export class Takeover {
     if (this.isSuccessor && !isOwn && this.#recorded !== this.shared)
       await replica.setOwner({ ...owner, successorId: clusterId, shared: this.shared }, owner, signal);
     this.#recorded = this.shared;
-    return { type: "waiting", reason: `${nameOf(owner.clusterId)} ${this.#waitText(presence)}` };
+    const type = this.#deps.succession.wasRefused && presence !== "stopped" ? "answered" : "waiting";
+    return { type, reason: `${nameOf(owner.clusterId)} ${this.#waitText(presence)}` };
   }
 
-  /** Whether the replica has newer data, and this cluster no write to save. Going back to a restore point counts as one, unless the owner ran on. */
+  /** A rollback is meant to discard the newest state. One that began beside a running owner may be a drill, until a client wants to write. */
   #isBehind(newest: LtxHeader): boolean {
-    const isRollback = this.#restored?.again === null && !this.#deps.succession.wasRefused;
-    return this.shared !== null && newest.last > this.shared.txid && !this.hasChanges && !isRollback;
+    const { node, succession } = this.#deps;
+    const isRollback = node.standby?.point != null && (this.isWanted || !succession.wasRefused);
+    return newest.last !== this.shared?.txid && !isRollback;
   }
 
-  /** Restores again. Only a single voter can hold off writes meanwhile. */
-  async #catchUp(newestTxid: Txid): Promise<TakeoverOutcome> {
-    const again = this.#deps.node.isOnlyVoter() ? this.#restored?.again : null;
-    if (!again) {
-      const reason = `it has newer data than this cluster, which has no write to save. To continue from that data, start with an empty data directory and -restore-from. A write would replace it, except in the restore point ${txidText(newestTxid)}`;
-      return { type: "blocked", reason };
-    }
-    const writes = this.#deps.node.clientWrites();
-    const txid = await again(() => !this.hasChanges).catch((error: unknown) => {
-      // Each attempt makes the node unavailable.
-      this.#restored = null;
-      throw error;
-    });
+  #behindText(newestTxid: Txid): string {
+    const point = this.#deps.node.standby?.point ?? null;
+    if (point !== null)
+      return `its owner was still running when this cluster was restored. The first write rolls it back to ${point}`;
+    return `it has newer data than this cluster, up to the restore point ${txidText(newestTxid)}. ${conflictAdvice}`;
+  }
+
+  async #catchUp(): Promise<TakeoverOutcome> {
+    const { node, lineage, restoreAgain } = this.#deps;
+    const txid = (await restoreAgain?.(() => !this.hasChanges)) ?? null;
     if (txid === null) return { type: "changed" };
-    this.shared = { txid, checksum: this.#deps.lineage.history.newest.checksum };
-    this.#writesAtRestore = writes;
+    node.standby = { txid, checksum: lineage.history.newest.checksum, point: null };
+    this.shared = node.standby;
     return { type: "changed" };
   }
 
@@ -362,6 +399,9 @@ export class Takeover {
   }
 }
 
+const conflictAdvice =
+  "To keep the backup's data, stop all nodes, move their data directories away, and start them with -restore-from and this URL. To keep this cluster's data, stop any other writer, restart with -replicate-takeover, and remove that flag once uploads resume; or use another URL";
+
 const nameOf = (owner: string | null): string => (owner === null ? "another program" : `the cluster ${owner}`);
 
 /** The backup replica belongs to another cluster, or to another copy of this one. */
@@ -374,8 +414,8 @@ function foreign(owner: string | null, clusterId: string, conflict: string | nul
     };
   const ways =
     conflict === null
-      ? "To back up this cluster's data, use another URL, or replace the newest state by -replicate-takeover"
-      : "To keep the backup's data, stop all nodes, move their data directories away, and start them with -restore-from and this URL. To keep this cluster's data, stop any other writer, restart with -replicate-takeover, and remove that flag once uploads resume; or use another URL";
+      ? "To continue from its data, start with an empty data directory and -restore-from. To back up this cluster's data, use another URL, or replace the newest state by -replicate-takeover"
+      : conflictAdvice;
   const alive = claim === "refused" ? ", which was still running after this recovery or restore" : "";
   const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${clusterId}`;
   return { type: "blocked", reason: `${reason}. ${ways}` };

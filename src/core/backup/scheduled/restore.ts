@@ -10,6 +10,7 @@ import {
   withTransferTimeout,
 } from "../../ports/mod.ts";
 import { DecryptionError, type IdentityFile } from "../age/mod.ts";
+import type { Origin } from "./descent.ts";
 
 /** A checked database file that is not in the log yet. */
 export interface CheckedFile {
@@ -47,6 +48,8 @@ export interface RestoreSource {
   readonly timeout: TransferTimeout | null;
   /** Whether the cluster starts empty if the download fails. */
   readonly continuesOnFailure: boolean;
+  /** Null before the download. */
+  readonly origin: Origin | null;
   /** Passes the database file to the receiver. Returns an error if the backup is invalid, and rejects if the download fails. */
   download(receiver: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>>;
 }
@@ -149,15 +152,15 @@ export class Restore {
 
   /**
    * Loads the database if this node is the first leader. Otherwise keeps its copy until the data arrives, in case that leader fails first.
-   * Returns whether the database was restored, by this node or by another.
+   * "received" means that another node has restored the database.
    */
-  async finish(): Promise<boolean> {
+  async finish(): Promise<"loaded" | "received" | "empty"> {
     const { timers, signal, metrics } = this.#ports;
     const file = this.#file;
-    if (file === null) return false;
+    if (file === null) return "empty";
     this.#file = null;
     for (let followedMs = 0; !signal.aborted;) {
-      if (this.#node.isLeader() && this.#node.isEmpty()) return this.#load(file);
+      if (this.#node.isLeader() && this.#node.isEmpty()) return (await this.#load(file)) ? "loaded" : "empty";
       if (this.#node.hasLeader()) followedMs += pollMs;
       if (!this.#node.isEmpty() || followedMs > this.#followMsMax) {
         metrics.store.num_auto_restores_skipped++;
@@ -167,7 +170,7 @@ export class Restore {
       await delay(timers, pollMs, signal);
     }
     file.drop();
-    return !this.#node.isEmpty();
+    return this.#node.isEmpty() ? "empty" : "received";
   }
 
   async #load(file: CheckedFile): Promise<boolean> {

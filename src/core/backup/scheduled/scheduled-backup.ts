@@ -5,25 +5,38 @@ import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts"
 import type { BackupReply, PlainObject, Service, Snapshots } from "../../service/mod.ts";
 import { needsReencryption, type Recipients } from "../age/mod.ts";
 import { observed } from "./body-streams.ts";
+import {
+  type Ancestry,
+  addRecord,
+  decideUpload,
+  type Origin,
+  readRecords,
+  restoredClusters,
+  withAncestors,
+} from "./descent.ts";
 import type { BackupPlan } from "./plans.ts";
-import { type BackedUpState, StoredBackups, type StoredState } from "./stored-backups.ts";
+import { type BackedUpState, isDenial, type NewestBackup, StoredBackups, type StoredState } from "./stored-backups.ts";
 
 export interface BackedUpNode {
   readonly service: Pick<Service, "backup">;
-  /** Whether this process has initialized the cluster from a backup. */
-  readonly isRestored: boolean;
+  /** Null unless this process has initialized the cluster from a backup. */
+  readonly origin: Origin | null;
+  /** False while the node refuses writes, because another cluster may have newer data. */
+  acceptsWrites(): boolean;
   readonly writer: {
     readonly snapshots: Snapshots;
-    /** Read this only on the leader. */
+    /** Read this only on the leader, or after `knowsClusterId`. */
     readonly clusterId: string;
+    readonly knowsClusterId: boolean;
     /** The node's last recovery with `raft/peers.json`, at a Unix time, or null. */
-    readonly recovery: { readonly timeMs: number; readonly clusterIds: readonly string[] } | null;
+    readonly recovery: Ancestry | null;
     /** Whether the last comparison found changes in the backup that this node lacks. */
     readonly conflict: { readonly isKnown: boolean };
     isLeader(): boolean;
   };
   /** Compares the node's state with a backup's; see `Lineage`. */
   readonly lineage: {
+    readonly history: { since(checksum: bigint): object | null };
     check(
       state: BackedUpState,
     ): Promise<{ readonly type: "descends" | "unsure" } | { readonly type: "conflict"; readonly reason: string }>;
@@ -49,9 +62,12 @@ interface ScheduledBackupPorts {
 const module = "uploader";
 /** Timeout for starting a backup. */
 const beginMsMax = 30_000;
-/** The cluster that this one was recovered or restored from counts as stopped after this many intervals without an upload. */
-const silentIntervalsMin = 3;
 const leaderPollMs = 1_000;
+/** Delay before trying again to record the cluster's ancestors. */
+const recordRetryMs = 10_000;
+
+const conflictAdvice =
+  "To keep the backup's data, stop all nodes, move their data directories away, and start them with -auto-restore. To keep this cluster's data, use another destination, or move the backups that are there away";
 
 /** Periodically uploads the database while this node is the leader, unless it is unchanged (`-auto-backup`). */
 export class ScheduledBackup {
@@ -69,15 +85,20 @@ export class ScheduledBackup {
   #currentMs: number;
   /** Why the last attempt uploaded nothing, or null if it worked. */
   #error: string | null = null;
-  /** The cluster whose backup was the newest when this one was restored, and the Unix time of that restore. */
-  #restore: { readonly timeMs: number; readonly clusterIds: readonly (string | null)[] } | null = null;
+  /** Unix time at which this process restored the cluster, or null. */
+  readonly #restoredMs: number | null;
+  /** What this node knows of its own restore or recovery. Null if it took part in neither, or has yet to read the store. */
+  #ancestry: Ancestry | null = null;
   #hasRead = false;
+  /** Whether the last backup that this node could read was another cluster's, and had to stay. */
+  #isRefused = false;
 
   constructor(plan: BackupPlan, node: BackedUpNode, ports: ScheduledBackupPorts) {
     this.#plan = plan;
     this.#node = node;
     this.#ports = ports;
     this.#currentMs = ports.clock.monotonicMs();
+    this.#restoredMs = node.origin === null ? null : ports.clock.nowMs();
     this.#backups = new StoredBackups(plan.place, plan.isTimestamped);
   }
 
@@ -85,7 +106,8 @@ export class ScheduledBackup {
   start(): void {
     const { place, intervalMs } = this.#plan;
     this.#ports.log.log(module, `starting upload to ${place.name} every ${goDuration(intervalMs)}`);
-    void this.#noteRestore().then(() => this.#awaitLeadership());
+    void this.#keepRecording();
+    void this.#awaitLeadership();
   }
 
   /** Resolves once no upload is in progress. Call after the signal has aborted. */
@@ -111,12 +133,38 @@ export class ScheduledBackup {
     };
   }
 
-  async #noteRestore(): Promise<void> {
-    if (!this.#node.isRestored) return;
-    const { clock, signal } = this.#ports;
-    const timeMs = clock.nowMs();
-    const newest = await this.#backups.newest(signal).catch(() => null);
-    this.#restore = { timeMs, clusterIds: [newest?.clusterId ?? null] };
+  /** Followers record the ancestors too, because the leader may have joined without any data. The uploads report the store's failures. */
+  async #keepRecording(): Promise<void> {
+    const { timers, signal } = this.#ports;
+    const { writer } = this.#node;
+    while (!signal.aborted && !writer.knowsClusterId) await delay(timers, leaderPollMs, signal);
+    const isRecorded = (): Promise<boolean> =>
+      this.#recordAncestors().then(
+        () => true,
+        (error: unknown) => isDenial(error),
+      );
+    while (!signal.aborted && !(await isRecorded())) await delay(timers, recordRetryMs, signal);
+  }
+
+  async #recordAncestors(): Promise<void> {
+    const { origin, writer } = this.#node;
+    const { signal } = this.#ports;
+    const { place } = this.#plan;
+    const timeMs = this.#beganMs;
+    if (timeMs === null) return;
+    const uploaderId = (await this.#backups.newest(signal))?.clusterId ?? null;
+    const records = await readRecords(place, signal);
+    const restored = origin === null ? [] : restoredClusters(origin, place, records, uploaderId);
+    const { clusterId } = writer;
+    const known = [...restored, ...(writer.recovery?.clusterIds ?? []), clusterId];
+    const clusterIds = withAncestors(known, records, uploaderId).filter((id) => id !== clusterId);
+    this.#ancestry ??= { timeMs, clusterIds };
+    await addRecord(place, records, { ...this.#ancestry, clusterId }, signal);
+  }
+
+  /** Unix time of the restore or recovery in which this node took part, or null. */
+  get #beganMs(): number | null {
+    return this.#restoredMs ?? this.#node.writer.recovery?.timeMs ?? null;
   }
 
   /** A new leader continues the schedule of the stored backup, so that restarts and elections postpone nothing. */
@@ -129,8 +177,8 @@ export class ScheduledBackup {
       await delay(timers, Math.min(intervalMs, leaderPollMs), signal);
     }
     if (signal.aborted) return;
-    const newest = await this.#backups.newest(signal).catch(() => ({ timeMs: clock.nowMs() }));
-    const sinceMs = Math.max(newest?.timeMs || 0, (this.#restore ?? writer.recovery)?.timeMs ?? 0);
+    const newest = await this.#backups.newest(signal).catch(() => ({ timeMs: clock.nowMs(), isCurrent: true }));
+    const sinceMs = Math.max((newest?.isCurrent && newest.timeMs) || 0, this.#beganMs ?? 0);
     const ageMs = Math.max(0, clock.nowMs() - sinceMs);
     if (newest !== null) this.#currentMs = clock.monotonicMs() - ageMs;
     if (!signal.aborted) this.#schedule(Math.max(0, intervalMs - ageMs));
@@ -153,23 +201,21 @@ export class ScheduledBackup {
     // The backup contains at least this state.
     const state = this.#node.writer.snapshots.open();
     state?.release();
-    // An empty database must not overwrite a backup, because the cluster may be about to be restored from it.
-    if (state === null || state.pageCount === 0) {
+    // An empty or outdated database must not overwrite a backup, because the cluster may be about to be restored.
+    if (state === null || state.pageCount === 0 || !this.#node.acceptsWrites()) {
       counters.num_uploads_skipped++;
-      if (state !== null) this.#currentMs = this.#ports.clock.monotonicMs();
+      if (state?.pageCount === 0) this.#currentMs = this.#ports.clock.monotonicMs();
       return;
     }
     try {
       const isIdle = state.checksum === this.#last?.checksum;
       const newest = await this.#newest(isIdle);
+      if (newest !== null && newest.checksum !== state.checksum) await this.#checkDescent(newest, isIdle);
       const isStored = await this.#isStored(state, newest, isIdle);
       if (isStored) {
         counters[isIdle ? "num_uploads_skipped" : "num_uploads_skipped_id"]++;
         this.#stored(state);
-      } else {
-        if (newest !== null) await this.#checkDescent(newest, isIdle);
-        await this.#upload(state);
-      }
+      } else await this.#upload(state);
       // The previous leader may have stopped between its upload and this step.
       if (!(isIdle && isStored) && this.#plan.isTimestamped && (keep > 0 || this.#hasRead)) await this.#prune(keep);
     } catch (error) {
@@ -181,10 +227,12 @@ export class ScheduledBackup {
   }
 
   /** Another leader may already have uploaded this state, or this node may have before it restarted. */
-  async #isStored(state: BackedUpState, newest: StoredState | null, isIdle: boolean): Promise<boolean> {
+  async #isStored(state: BackedUpState, newest: NewestBackup | null, isIdle: boolean): Promise<boolean> {
     const { recipients, signal } = this.#ports;
     if (newest === null) return isIdle && !(await this.#backups.isLost(signal));
-    return !needsReencryption(newest.recipientsId, recipients) && newest.checksum === state.checksum;
+    return (
+      !needsReencryption(newest.recipientsId, recipients) && newest.isCurrent && newest.checksum === state.checksum
+    );
   }
 
   async #prune(keep: number): Promise<void> {
@@ -194,50 +242,56 @@ export class ScheduledBackup {
     });
   }
 
-  /** Throws if the newest backup has changes that were made under this cluster's ID or by a running predecessor, but that this node lacks. */
+  /** Throws unless this cluster descends from the newest backup. */
   async #checkDescent(newest: StoredState, isIdle: boolean): Promise<void> {
     const { writer, lineage } = this.#node;
+    if (newest.clusterId !== writer.clusterId) return this.#checkAncestry(newest, isIdle);
     // A recovery accepts the loss of changes, and keeps the ID if it has the same members as the one before.
     if (newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
-    // A backup without an ID may be this cluster's own from before an upgrade, unless it has replaced the current state.
-    if (newest.clusterId === null && !isIdle) return;
-    if (newest.clusterId !== writer.clusterId) return this.#checkRival(newest, isIdle);
     const verdict = await lineage.check(newest);
     if (verdict.type === "unsure")
       throw new Error("this node could not confirm that it has the cluster's newest state");
-    if (verdict.type === "conflict")
-      throw new Error(
-        `${verdict.reason}. To keep the backup's data, stop all nodes, move their data directories away, and start them with -auto-restore. To keep this cluster's data, use another destination, or move the backups that are there away`,
-      );
+    if (verdict.type === "conflict") throw new Error(`${verdict.reason}. ${conflictAdvice}`);
   }
 
   /** Throws if another cluster's backup must stay. */
-  #checkRival({ timeMs, clusterId }: StoredState, isIdle: boolean): void {
-    const { clock, counters, log } = this.#ports;
-    const origin = this.#restore ?? this.#node.writer.recovery;
+  async #checkAncestry(stored: StoredState, isIdle: boolean): Promise<void> {
+    const { clock, signal } = this.#ports;
+    const { place, intervalMs } = this.#plan;
+    const { writer, lineage } = this.#node;
+    if (this.#ancestry === null) await this.#recordAncestors();
+    const ancestry = this.#ancestry ?? (await readRecords(place, signal)).get(writer.clusterId) ?? null;
+    const isKnownState = lineage.history.since(stored.checksum) !== null;
+    const decision = decideUpload({ stored, ancestry, isKnownState, isIdle, nowMs: clock.nowMs(), intervalMs });
+    this.#isRefused = decision.type !== "upload";
+    const uploader = stored.clusterId === null ? "another program" : `the cluster ${stored.clusterId}`;
     const advice = "Stop one of the two, or use another destination";
-    const isRecent = Math.abs(clock.nowMs() - timeMs) < silentIntervalsMin * this.#plan.intervalMs;
-    if (origin?.clusterIds.includes(clusterId) && timeMs >= origin.timeMs && isRecent)
-      throw new Error(
-        `the cluster ${clusterId}, from which this one was recovered or restored, is still uploading there. ${advice}`,
-      );
-    if (this.#lastTimeMs === 0 && !isIdle) return;
-    const fault = `the cluster ${clusterId ?? "of an older release"} has replaced this cluster's backup. ${advice}`;
-    // An idle cluster may be one that was left running after a migration, so its state may be the stale one.
-    if (isIdle) throw new Error(fault);
-    counters.num_uploads_fail++;
-    log.log(module, fault);
+    switch (decision.type) {
+      case "upload":
+        return;
+      case "foreign":
+        throw new Error(
+          `the newest backup is that of ${uploader}, from which this one does not descend. ${conflictAdvice}`,
+        );
+      case "ancestor-running":
+        throw new Error(
+          `${uploader}, from which this one was recovered or restored, is still uploading there. ${advice}`,
+        );
+      case "superseded":
+        throw new Error(`${uploader} has replaced this cluster's backup. ${advice}`);
+    }
   }
 
   #stored(state: BackedUpState): void {
     this.#last = state;
+    this.#isRefused = false;
     this.#error = null;
     this.#currentMs = this.#ports.clock.monotonicMs();
     this.#node.lineage.continued();
   }
 
-  /** Credentials may allow nothing but uploads, so a failed read gives null, unless a conflict is known or an idle node could read before. */
-  async #newest(isIdle: boolean): Promise<StoredState | null> {
+  /** Returns null for credentials that allow nothing but uploads. After any other failure, an upload might replace another cluster's backup. */
+  async #newest(isIdle: boolean): Promise<NewestBackup | null> {
     const { counters, log, signal } = this.#ports;
     try {
       const newest = await this.#backups.newest(signal);
@@ -246,7 +300,7 @@ export class ScheduledBackup {
     } catch (error) {
       if (isIdle && !this.#hasRead) return null;
       counters.num_sum_get_fail++;
-      if (isIdle || this.#node.writer.conflict.isKnown) throw error;
+      if (isIdle || !isDenial(error) || this.#isRefused || this.#node.writer.conflict.isKnown) throw error;
       log.log(module, `failed to get the ID of the last backup from ${this.#plan.place.name}: ${messageOf(error)}`);
       return null;
     }

@@ -1,6 +1,6 @@
-import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
-import type { ObjectBody } from "../objects/mod.ts";
-import { recordNewest, timeInKey, timestampedKey, timestampedKeys, timestampPrefix } from "./backup-names.ts";
+import { isError, isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
+import type { ObjectBody, ObjectHead } from "../objects/mod.ts";
+import { idFile, recordNewest, timeInKey, timestampedKey, timestampedKeys, timestampPrefix } from "./backup-names.ts";
 import type { BackupPlace } from "./place.ts";
 
 /** The state of the database that a backup contains. */
@@ -13,7 +13,7 @@ export interface BackedUpState {
 
 /** What is recorded about a stored backup. */
 export interface StoredState extends BackedUpState {
-  /** Null if version 0.2.0 or older uploaded it. */
+  /** Null if the uploader has recorded none. */
   readonly clusterId: string | null;
   /** Null if it is not encrypted. */
   readonly recipientsId: string | null;
@@ -21,7 +21,24 @@ export interface StoredState extends BackedUpState {
   readonly timeMs: number;
 }
 
-const idFile = "METADATA.json";
+export interface NewestBackup extends StoredState {
+  /** False if it is not what a restore with this configuration gets, because it was deleted or `timestamp` has changed since. */
+  readonly isCurrent: boolean;
+}
+
+/** Whether the store has refused a request for lack of a permission. */
+export const isDenial = (error: unknown): boolean =>
+  isError(error) &&
+  error.name === "StoreRefusal" &&
+  "status" in error &&
+  (error.status === 401 || error.status === 403);
+
+/** Returns a name that all backups of one configuration share, with or without a timestamp. */
+export const seriesName = ({ name }: Pick<BackupPlace, "name">): string =>
+  name.replace(/([/:])\d{14}_([^/]*)$/, "$1$2");
+
+/** All backups in a directory share `idFile`, so its description of one moves to this file before it describes another. */
+const formerIdFile = (name: string): string => `quolite-about-${name.replace(timestampPrefix, "")}.json`;
 const checksumName = "quolite-checksum";
 const clusterName = "quolite-cluster";
 const recipientsName = "quolite-recipients";
@@ -39,25 +56,59 @@ export class StoredBackups {
     this.#isTimestamped = isTimestamped;
   }
 
-  /** Returns the state of the newest backup, or null if there is none, it is empty, or quolite did not upload it. */
-  async newest(signal: AbortSignal): Promise<StoredState | null> {
-    const { store, key, id } = this.#place;
-    if (id.type === "metadata") {
-      const newest = this.#isTimestamped ? (await timestampedKeys(this.#place, signal)).at(-1) : key;
-      const head = newest === undefined ? null : await store.head(newest, signal);
-      if (head === null || head.sizeBytes === 0) return null;
-      this.#knownKey = head.key;
-      const names = [id.name, checksumName, clusterName, recipientsName];
-      const [index, checksum, cluster, recipients] = names.map((name) => head.metadata.get(name));
-      return parseState({ id: index, checksum, cluster, recipients, timestamp: head.modifiedMs });
-    }
-    const about = await this.#readIdFile(signal);
+  /** Returns the state of the newest backup that is not empty, or null if there is none or quolite did not upload it. */
+  async newest(signal: AbortSignal): Promise<NewestBackup | null> {
+    return this.#place.id.type === "metadata" ? this.#newestInBucket(signal) : this.#newestInDirectory(signal);
+  }
+
+  async #newestInBucket(signal: AbortSignal): Promise<NewestBackup | null> {
+    const own = await this.#lastIntact(this.#isTimestamped, signal);
+    // Backups with the other kind of name are neither overwritten nor pruned, and need another permission.
+    const found = own ?? (await this.#lastIntact(!this.#isTimestamped, signal).catch(() => null));
+    const state = found && this.#stateIn(found.head);
+    const isCurrent = own?.isLast === true;
+    if (isCurrent) this.#knownKey = own.head.key;
+    return state && { ...state, isCurrent };
+  }
+
+  async #newestInDirectory(signal: AbortSignal): Promise<NewestBackup | null> {
+    const { store, key } = this.#place;
+    const about = await this.#about(signal);
+    const state = parseState(about);
+    if (state === null) return null;
     const name = nameIn(about);
-    // All backups in a directory share the file.
-    const isOurs = name === key || name.replace(timestampPrefix, "") === key;
-    const head = isOurs ? await store.head(name, signal) : null;
-    this.#knownKey = head?.key ?? this.#knownKey;
-    return head === null || head.sizeBytes === 0 ? null : parseState(about);
+    const isIntact = ((await store.head(name, signal))?.sizeBytes ?? 0) > 0;
+    if (isIntact) this.#knownKey = name;
+    else if ((await this.#lastIntact(true, signal)) === null && (await this.#lastIntact(false, signal)) === null)
+      return null;
+    return { ...state, isCurrent: isIntact && (name !== key) === this.#isTimestamped };
+  }
+
+  /** Finds the newest backup that is not empty among those with, or without, a timestamp. */
+  async #lastIntact(
+    isTimestamped: boolean,
+    signal: AbortSignal,
+  ): Promise<{ head: ObjectHead; isLast: boolean } | null> {
+    const keys = isTimestamped ? await timestampedKeys(this.#place, signal) : [this.#place.key];
+    for (const key of keys.toReversed()) {
+      const head = await this.#place.store.head(key, signal);
+      if (head !== null && head.sizeBytes > 0) return { head, isLast: key === keys.at(-1) };
+    }
+    return null;
+  }
+
+  #stateIn({ metadata, modifiedMs }: ObjectHead): StoredState | null {
+    const { id } = this.#place;
+    const names = [id.type === "metadata" ? id.name : "", checksumName, clusterName, recipientsName];
+    const [index, checksum, cluster, recipients] = names.map((name) => metadata.get(name));
+    return parseState({ id: index, checksum, cluster, recipients, timestamp: modifiedMs });
+  }
+
+  /** Returns the ID of the cluster that uploaded a backup, or null if it is unknown. A directory knows only its newest backup's. */
+  async uploaderOf(key: string, signal: AbortSignal): Promise<string | null> {
+    const { store, id } = this.#place;
+    if (id.type === "file") return parseState(await this.#about(signal))?.clusterId ?? null;
+    return (await store.head(key, signal))?.metadata.get(clusterName) ?? null;
   }
 
   /** Stores a backup with its ID. `changedMs` is the Unix time of its last change. */
@@ -76,6 +127,7 @@ export class StoredBackups {
       id.type === "file" ? {} : { [id.name]: String(index), [checksumName]: checksumText, [clusterName]: clusterId };
     metadata[changedName] = String(changedMs);
     if (recipientsId !== null) metadata[recipientsName] = recipientsId;
+    if (id.type === "file") await this.#keepOthersDescription(signal);
     await store.put(name, body, { metadata }, signal);
     this.#knownKey = name;
     if (id.type === "metadata") return;
@@ -88,7 +140,13 @@ export class StoredBackups {
       cluster: clusterId,
       recipients: recipientsId ?? undefined,
     };
-    await store.put(idFile, new TextEncoder().encode(JSON.stringify(about)), {}, signal);
+    await this.#writeJson(idFile, about, signal);
+  }
+
+  async #keepOthersDescription(signal: AbortSignal): Promise<void> {
+    const about = await this.#readJson(idFile, signal);
+    if (!this.#isAboutOurs(about) && parseState(about) !== null)
+      await this.#writeJson(formerIdFile(nameIn(about)), about, signal);
   }
 
   /** Tells whether the backup that was last added or found has been deleted or emptied. Credentials that only allow uploads can't tell. */
@@ -108,14 +166,28 @@ export class StoredBackups {
   async dataTimeMs(key: string, signal: AbortSignal): Promise<number | null> {
     const head = await this.#place.store.head(key, signal);
     if (head === null) return null;
-    const about = this.#place.id.type === "file" ? await this.#readIdFile(signal) : {};
+    const about = this.#place.id.type === "file" ? await this.#about(signal) : {};
     const recordedMs = nameIn(about) === key ? (about.changed ?? about.timestamp) : head.metadata.get(changedName);
     return Number(recordedMs) || (timeInKey(key) ?? head.modifiedMs);
   }
 
-  async #readIdFile(signal: AbortSignal): Promise<JsonObject> {
-    const parsed = parseJson(await new Response(await this.#place.store.get(idFile, null, signal)).text());
+  /** Reads the description of the last backup that this configuration has put into a directory. */
+  async #about(signal: AbortSignal): Promise<JsonObject> {
+    const about = await this.#readJson(idFile, signal);
+    return this.#isAboutOurs(about) ? about : this.#readJson(formerIdFile(this.#place.key), signal);
+  }
+
+  #isAboutOurs(about: JsonObject): boolean {
+    return nameIn(about).replace(timestampPrefix, "") === this.#place.key.replace(timestampPrefix, "");
+  }
+
+  async #readJson(key: string, signal: AbortSignal): Promise<JsonObject> {
+    const parsed = parseJson(await new Response(await this.#place.store.get(key, null, signal)).text());
     return parsed.ok && isJsonObject(parsed.value) ? parsed.value : {};
+  }
+
+  async #writeJson(key: string, value: object, signal: AbortSignal): Promise<void> {
+    await this.#place.store.put(key, new TextEncoder().encode(JSON.stringify(value)), {}, signal);
   }
 }
 

@@ -18,6 +18,8 @@ export interface JoinAddresses {
    * the ID of the node's data directory. Only registries implement this.
    */
   claim?(dataDirId: string): Promise<boolean>;
+  /** Whether the last lookup has found that no leader is registered. Only registries have this. */
+  readonly isVacant?: boolean;
   /** Keeps the registry up to date while this node leads. Only registries implement this. */
   report?(cluster: Pick<ClusterState, "role" | "watch">, signal: AbortSignal): Promise<void>;
   /** The section `disco` of `/status`, or null. */

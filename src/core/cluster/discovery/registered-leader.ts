@@ -1,4 +1,4 @@
-import { goTime, messageOf } from "../../base/mod.ts";
+import { goTime, messageOf, withoutSecrets } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { delay } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
@@ -32,6 +32,10 @@ export class RegisteredLeader implements JoinAddresses {
 
   get known(): readonly string[] {
     return this.#leader === null ? [] : [this.#leader.addr];
+  }
+
+  get isVacant(): boolean {
+    return this.#leader === null && this.#lastError === null;
   }
 
   async update(): Promise<void> {
@@ -76,7 +80,7 @@ export class RegisteredLeader implements JoinAddresses {
       this.#lastError = null;
       return answer;
     } catch (error) {
-      const reason = messageOf(error);
+      const reason = withoutSecrets(messageOf(error));
       if (reason !== this.#lastError) this.#ports.log.log("disco", `${this.#mode}: ${reason}`);
       this.#lastError = reason;
       return undefined;

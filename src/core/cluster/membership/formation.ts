@@ -103,6 +103,8 @@ export class Formation {
   readonly #founders: Founders;
   #isBootstrapping = false;
   #hasFounded = false;
+  /** Why this node has refused to bootstrap a cluster with the others, or null. */
+  #foundingRefusal: string | null = null;
   /** True once any existing cluster that knows this node has had time to reply or to dial it. */
   #mayFound = false;
   /** A node that belongs to an existing cluster. Never reset, because the cluster exists even while that node is unreachable. */
@@ -188,9 +190,18 @@ export class Formation {
     if (this.#config.bootstrapExpect > 0) this.#joining.log("-bootstrap-expect has no effect without -join");
   }
 
-  async #alone(): Promise<FormationOutcome> {
+  /** The cluster of this node alone. */
+  get #ownCluster(): { readonly clusterId: string; readonly founders: readonly Founder[] } {
     const founders = [{ ...this.#joining.self, nonce: this.#node.nonce }];
-    const end = await this.#bootstrap(foundedClusterId(founders, this.#ports.hasher), founders);
+    return { clusterId: foundedClusterId(founders, this.#ports.hasher), founders };
+  }
+
+  async #alone(): Promise<FormationOutcome> {
+    const { clusterId, founders } = this.#ownCluster;
+    const refusal = await this.#node.foundingRefusal(clusterId);
+    if (refusal !== null) return failed(refusal);
+    if (this.#signal.aborted) return failed("bootstrap canceled");
+    const end = await this.#bootstrap(clusterId, founders);
     return end.type === "completed" ? formed : failed(`failed to bootstrap: ${end.reason}`);
   }
 
@@ -220,6 +231,10 @@ export class Formation {
 
   async #found(clusterId: string, founders: readonly Founder[]): Promise<void> {
     this.#isBootstrapping = true;
+    this.#foundingRefusal = await this.#node.foundingRefusal(clusterId);
+    if (this.#foundingRefusal !== null || this.#signal.aborted) return;
+    // An existing cluster may have shown up meanwhile.
+    if (this.#existingMember !== null) return;
     const names = founders.map(({ id, address }) => `${id} at ${address}`).join(", ");
     this.#joining.log(`reached expected number of nodes, bootstrapping a cluster of ${names}`);
     const end = await this.#bootstrap(clusterId, founders);
@@ -303,6 +318,10 @@ export class Formation {
       if (this.#signal.aborted) return failed("registration canceled");
       if (end.type === "joined" || this.#isMember) return formed;
       if (end.type === "failed") return failed(end.reason);
+      // A node that registered and then refused would keep all others from creating the cluster.
+      const isFirst = this.#config.voter && joinAddresses.isVacant === true;
+      const refusal = isFirst ? await this.#node.foundingRefusal(this.#ownCluster.clusterId) : null;
+      if (refusal !== null) return failed(refusal);
       if (this.#config.voter && (await joinAddresses.claim?.(this.#node.nonce)) === true) return this.#alone();
       if (joinAddresses.known.includes(address))
         this.#joining.log(
@@ -333,6 +352,7 @@ export class Formation {
       if (this.#signal.aborted) return failed("boot canceled");
       // Require a committed membership: a leader replicates to a voter before adding it, and may still give up or lose leadership.
       if (this.#node.cluster.leader !== null && this.#joining.lastingMember !== null) return formed;
+      if (this.#foundingRefusal !== null) return failed(this.#foundingRefusal);
       if (clock.monotonicMs() >= deadlineMs) return this.#goOnAsMember() ? formed : failed("boot timeout");
       const end = await this.#joining.tryAddresses(false);
       if (this.#signal.aborted) return failed("boot canceled");

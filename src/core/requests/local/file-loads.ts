@@ -2,7 +2,7 @@ import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
 import type { KeyGate } from "./deduplication-hooks.ts";
 import { type LoadCaller, NamedLoads, type StatementRunner } from "./named-loads.ts";
-import type { RequestContext } from "./request-context.ts";
+import { awaitGate, gateRefusal, type RequestContext } from "./request-context.ts";
 import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
 
 /** The part of named database management that loads depend on. */
@@ -40,15 +40,24 @@ export class FileLoads {
     const { cluster, metrics } = this.#host;
     // Refuse early, instead of after receiving and verifying the whole file.
     if (cluster.role !== "leader") return { type: "refused", reason: "no-leader" };
-    const end = await (database === undefined ? this.upload(body, caller) : this.named.load(database, body, caller));
+    const end = await (database === undefined
+      ? this.upload(body, caller)
+      : this.#throughGate(() => this.named.load(database, body, caller)));
     if (end.type === "installed") metrics.store.num_loads++;
     if (end.type === "installed" && database !== undefined) this.databases.replaced(database);
     return end;
   }
 
-  async upload(body: ReadableStream<Uint8Array>, caller: LoadCaller): Promise<UploadOutcome> {
-    const checked = await this.check(body, caller);
-    return checked.type === "held" ? this.install(checked, caller) : checked;
+  upload(body: ReadableStream<Uint8Array>, caller: LoadCaller): Promise<UploadOutcome> {
+    return this.#throughGate(async () => {
+      const checked = await this.check(body, caller);
+      return checked.type === "held" ? this.install(checked, caller) : checked;
+    });
+  }
+
+  /** Refuses a client's file before it is received. */
+  async #throughGate(load: () => Promise<UploadOutcome>): Promise<UploadOutcome> {
+    return (gateRefusal(this.#host) && (await awaitGate(this.#host))) ?? load();
   }
 
   /** Replaces all databases with a verified file. If it contains named databases, all members must support them first. */

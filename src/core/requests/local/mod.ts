@@ -26,7 +26,7 @@ export {
   type UnknownOutcome,
   unsoundReply,
 } from "./refusal-reply.ts";
-export { leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
+export { awaitGate, gateRefusal, leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
 export type { NodeWork, StatementWork } from "./request-routing.ts";
 export {
   forSession,

@@ -26,7 +26,7 @@ import {
 } from "../../storage/work/mod.ts";
 import type { LockRequest } from "./lock-request.ts";
 import type { Fate, LocalReply } from "./refusal-reply.ts";
-import { leadsIn, type RequestContext } from "./request-context.ts";
+import { gateRefusal, leadsIn, type RequestContext } from "./request-context.ts";
 import { refusalMsMax } from "./request-routing.ts";
 import type { TaskCall } from "./statement-payload.ts";
 import type { Task } from "./task.ts";
@@ -60,7 +60,6 @@ export type WriteTarget = "writer" | "slow-writer" | "aside";
 export interface WriteOwner extends Task {
   readonly work: StatementRequest;
   readonly isCommit: boolean;
-  readonly isHousekeeping: boolean;
   /** Restarts a request that has had no effect, unless it was cancelled. */
   move(target: WriteTarget): void;
   /** Commits the pages of a write that has run aside, as a request of its own. */
@@ -212,14 +211,15 @@ export class WriteTask {
       this.#owner.finish({ type: "not-leader", isRead: false }, null);
       return;
     }
+    const refusal = gateRefusal(this.#host);
+    if (refusal !== null) return void this.#owner.finish(refusal, "refused");
     if (this.#beginsAside) return void this.#owner.move("aside");
     const nowMs = this.#host.nowMs();
     if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
     const bodyBytes = endpoint === "values" ? body.bytes : sizeOf(body);
     const isDirect = endpoint === "values";
     const isSlow = this.#history !== "ordinary";
-    const { id, isCommit, isHousekeeping } = this.#owner;
-    if (!isHousekeeping) this.#host.clientWrites++;
+    const { id, isCommit } = this.#owner;
     this.#host.dispatch({ type: "write", request: id, bodyBytes, isDirect, isSlow, isCommit, nowMs });
   }
 

@@ -3,6 +3,7 @@ import type { ObjectBody, ObjectStore, PutOptions, ReplicaPlace } from "../../..
 interface StoredObject {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly modifiedMs: number;
+  readonly metadata?: PutOptions["metadata"];
 }
 
 /** The outcome of one call. "lost" means that it takes effect, but its response never arrives. */
@@ -34,11 +35,11 @@ export class MemoryStore implements ObjectStore {
     return keys.map((key) => key.slice(dir.length)).sort();
   }
 
-  async put(key: string, body: ObjectBody, { ifAbsent, timeMs }: PutOptions): Promise<"stored" | "exists"> {
+  async put(key: string, body: ObjectBody, { ifAbsent, timeMs, metadata }: PutOptions): Promise<"stored" | "exists"> {
     const bytes = new Uint8Array(await new Response(body).arrayBuffer());
     return this.#call(`put ${key}`, () => {
       if (ifAbsent === true && this.objects.has(key)) return "exists";
-      this.objects.set(key, { bytes, modifiedMs: timeMs ?? this.#nowMs() });
+      this.objects.set(key, { bytes, modifiedMs: timeMs ?? this.#nowMs(), metadata });
       return "stored";
     });
   }
@@ -56,7 +57,8 @@ export class MemoryStore implements ObjectStore {
     return this.#call(`head ${key}`, () => {
       const object = this.objects.get(key);
       if (object === undefined) return null;
-      return { key, sizeBytes: object.bytes.length, modifiedMs: object.modifiedMs, metadata: new Map() };
+      const metadata = new Map(Object.entries(object.metadata ?? {}));
+      return { key, sizeBytes: object.bytes.length, modifiedMs: object.modifiedMs, metadata };
     });
   }
 

@@ -109,6 +109,8 @@ export class ModelNode implements ShippedNode {
   readonly clusterId: string;
   readonly conflict = { isKnown: false };
   recovery: ShippedNode["recovery"] = null;
+  standby: ShippedNode["standby"] = null;
+  readonly knowsClusterId = true;
   isLeading = false;
   /** Snapshots that are open. */
   opened = 0;
@@ -133,9 +135,6 @@ export class ModelNode implements ShippedNode {
   }
 
   isOnlyVoter = (): boolean => true;
-  #clientWrites = 0;
-  /** Every change is a client's. */
-  clientWrites = (): number => ++this.#clientWrites;
   readClocks: ShippedNode["readClocks"] = () => [];
 
   async confirmLeadership(): Promise<boolean> {

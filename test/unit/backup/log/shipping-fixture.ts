@@ -13,6 +13,8 @@ const options: ShippingOptions = {
   retentionMs: 24 * 3_600_000,
   mayReplace: false,
   restored: null,
+  restoreAgain: null,
+  mayLackVolume: false,
   historyBytesMax: 2 ** 20,
 };
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import type { ShippingOptions } from "../../../../src/core/backup/log/mod.ts";
 import { StoreRefusal } from "../../../../src/core/backup/objects/exchange.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { ModelLog, restore } from "./model-log.ts";
@@ -24,9 +25,9 @@ async function startOwner(storeChanges: Partial<MemoryStore> = {}) {
 }
 
 /** Starts a cluster that was restored from the second state. */
-function startSuccessor(store: MemoryStore, log: ModelLog, clusterId = "two") {
-  const { own, node } = copyOf(log, 2, 0, clusterId);
-  const shipping = ship(store, node, { restored: { txid: 2, again: null } });
+function startSuccessor(store: MemoryStore, log: ModelLog, options: Partial<ShippingOptions> = {}) {
+  const { own, node } = copyOf(log, 2, 0, "two");
+  const shipping = ship(store, node, { restored: { txid: 2, point: null }, ...options });
   const startedMs = time.nowMs;
   const change = (): void => {
     write(own, [30], 50);
@@ -183,59 +184,127 @@ describe("a restored cluster while the backup's owner is running", () => {
       expect([await finishing, restore(owner.store, 3)]).toEqual([null, next.own.newest]);
     },
   );
+});
 
-  test("a restored cluster logs the restore point that holds the previous owner's later writes", async () => {
+describe("a successor on standby", () => {
+  const point = "0000000000000002";
+
+  /** Resolves to the refusal that a client's write gets, or to null, which must take less than two seconds. */
+  async function tryWrite({ shipper }: Pick<ReturnType<typeof ship>, "shipper">): Promise<string | null> {
+    let refusal: string | null | undefined;
+    void shipper.requestWrites().then(() => {
+      refusal = shipper.writeRefusal;
+    });
+    await time.pass(2_000);
+    expect(refusal).toBeDefined();
+    return refusal ?? null;
+  }
+
+  test("refuses writes while the owner answers, and accepts the first one after the owner has stopped", async () => {
     const owner = await startOwner();
     const next = startSuccessor(owner.store, owner.log);
-    next.change();
+    expect(await tryWrite(next)).toMatch(/accepts no writes.*the cluster one is still running/);
+    await time.pass(700_000);
+    await owner.shipper.finish(5_000);
+    expect([await tryWrite(next), await ownerOf(owner.store), next.node.standby]).toEqual([null, "two", null]);
+    await stop(next.shipper);
+  });
+
+  test("restores the owner's later writes before it accepts any, and tries again after a failure", async () => {
+    const owner = await startOwner();
+    const refusals: (string | null)[] = [];
+    const restoreAgain = async (): Promise<number> => {
+      if (refusals.push(next.shipper.writeRefusal) === 1) throw new Error("the download has failed");
+      next.change();
+      return 3;
+    };
+    const next = startSuccessor(owner.store, owner.log, { restoreAgain });
     await owner.change(3);
     await stop(owner.shipper);
-    expect(next.lines.join()).toContain("previous owner, which remain in the restore point 0000000000000003");
-    expect([restore(owner.store, 3), restore(owner.store, 4)]).toEqual([owner.log.newest, next.own.newest]);
+    expect(refusals).toEqual([expect.any(String), expect.stringContaining("the download has failed")]);
+    expect([await tryWrite(next), restore(owner.store, 4)]).toEqual([null, next.own.newest]);
+    expect(next.lines.join()).not.toContain("without the last changes");
+    await stop(next.shipper);
+  });
+
+  test("never replaces later writes that it can't restore, even after a restart, unless the operator allows it", async () => {
+    const owner = await startOwner();
+    const idle = startSuccessor(owner.store, owner.log);
+    await owner.change(3);
+    await stop(owner.shipper);
+    expect(await stop(idle.shipper)).toBeNull();
+    const restarted = ship(owner.store, idle.node);
+    expect(await tryWrite(restarted)).toMatch(/it has newer data.*-restore-from.*-replicate-takeover/);
+    await stop(restarted.shipper);
+    expect([await ownerOf(owner.store), checkReplica(owner.store, owner.log)]).toEqual(["one", [1, 2, 3]]);
+    const allowed = ship(owner.store, idle.node, { mayReplace: true });
+    expect([await tryWrite(allowed), restore(owner.store, 4)]).toEqual([null, idle.own.newest]);
+    expect(allowed.lines.join()).toContain("previous owner, which remain in the restore point 0000000000000003");
+    await stop(allowed.shipper);
+  });
+
+  test("ends its standby as a follower once its cluster is the owner", async () => {
+    const owner = await startOwner();
+    const follower = startSuccessor(owner.store, owner.log);
+    follower.node.isLeading = false;
+    await stop(owner.shipper);
+    expect(follower.shipper.writeRefusal).not.toBeNull();
+    const leader = startSuccessor(owner.store, owner.log);
+    await time.pass(2_000);
+    expect(follower.shipper.writeRefusal).toBeNull();
+    await Promise.all([stop(leader.shipper), follower.shipper.finish(0)]);
+  });
+
+  test("goes back to a chosen restore point if the owner had stopped before, and records that", async () => {
+    const owner = await startOwner();
+    await owner.change(3);
+    await stop(owner.shipper);
+    const next = startSuccessor(owner.store, owner.log, { restored: { txid: 2, point } });
+    await time.pass(2_000);
+    expect(restore(owner.store, 4)).toEqual(next.own.newest);
+    expect(await new Response(await owner.store.get("quolite-rollbacks", null)).text()).toBe(`${point} 3\n`);
+    await stop(next.shipper);
+  });
+
+  test("goes back to a chosen restore point only for a client's write if the owner was still running", async () => {
+    const owner = await startOwner();
+    await owner.change(3);
+    const next = startSuccessor(owner.store, owner.log, { restored: { txid: 2, point } });
+    await time.pass(3_000);
+    await stop(owner.shipper);
+    await time.pass(60_000);
+    expect(await ownerOf(owner.store)).toBe("one");
+    expect([await tryWrite(next), restore(owner.store, 4)]).toEqual([null, next.own.newest]);
     await stop(next.shipper);
   });
 });
 
-describe("a successor without writes of its own", () => {
-  test("never replaces the owner's later writes, even after a restart, and says why it stays out", async () => {
+test.each([
+  ["may lack a volume", true, expect.stringMatching(/accepts no writes.*belongs to the cluster one.*-restore-from/)],
+  ["has a volume", false, null],
+])(
+  "a cluster that finds another's replica uploads nothing, and refuses writes only if it %s",
+  async (_, mayLackVolume, refusal) => {
     const owner = await startOwner();
-    const idle = startSuccessor(owner.store, owner.log);
-    await time.pass(3_000);
-    await owner.change(3);
     await stop(owner.shipper);
-    await time.pass(40_000);
-    expect(idle.shipper.status).toMatchObject({ error: expect.stringContaining("it has newer data") });
-    expect(await stop(idle.shipper)).toBeNull();
-    const restarted = ship(owner.store, idle.node).shipper;
-    await time.pass(40_000);
-    expect([await ownerOf(owner.store), checkReplica(owner.store, owner.log)]).toEqual(["one", [1, 2, 3]]);
-    idle.change();
-    await time.pass(2_000);
-    expect(restore(owner.store, 4)).toEqual(idle.own.newest);
-    await stop(restarted);
-  });
-
-  test("tries only once to restore again, because each attempt makes the node unavailable", async () => {
-    const owner = await startOwner();
-    await owner.change(3);
-    await stop(owner.shipper);
-    let attempts = 0;
-    const again = () => Promise.reject(new Error(`attempt ${++attempts}`));
-    const { shipper } = ship(owner.store, copyOf(owner.log, 2, 0, "two").node, { restored: { txid: 2, again } });
-    await time.pass(70_000);
-    expect([attempts, await ownerOf(owner.store)]).toEqual([1, "one"]);
+    const { shipper } = ship(owner.store, copyOf(owner.log, 0, 1, "two").node, { mayLackVolume });
+    await time.pass(90_000);
+    expect([shipper.writeRefusal, checkReplica(owner.store, owner.log)]).toEqual([refusal, [1, 2]]);
     await stop(shipper);
-  });
+  },
+);
 
-  test("goes back to a chosen restore point if the owner had stopped before", async () => {
-    const owner = await startOwner();
-    await owner.change(3);
-    await stop(owner.shipper);
-    const next = startSuccessor(owner.store, owner.log);
-    await time.pass(2_000);
-    expect(restore(owner.store, 4)).toEqual(next.own.newest);
-    await stop(next.shipper);
-  });
+test("a new cluster gets a replica without files once its owner is gone", async () => {
+  const store = new MemoryStore(time.clock.nowMs);
+  const first = ship(store, leaderOf(new ModelLog())).shipper;
+  await time.pass(2_000);
+  const { own, node } = copyOf(new ModelLog(), 0, 1, "two");
+  const second = ship(store, node).shipper;
+  await time.pass(60_000);
+  expect(await ownerOf(store)).toBe("one");
+  await stop(first);
+  expect(restore(store, 1)).toEqual(own.newest);
+  await stop(second);
 });
 
 describe.each([
@@ -246,7 +315,7 @@ describe.each([
     const owner = await startOwner();
     owner.node.isLeading = false;
     const { own, node } = copyOf(owner.log, 2, 1, isCopy ? "one" : "two");
-    const drill = ship(owner.store, node, { restored: isCopy ? null : { txid: 2, again: null } }).shipper;
+    const drill = ship(owner.store, node, { restored: isCopy ? null : { txid: 2, point: null } }).shipper;
     await time.pass(10_000);
     owner.node.isLeading = true;
     await time.pass(5_000);
@@ -254,25 +323,29 @@ describe.each([
     return { owner, drill };
   }
 
-  test("gets it back with its unshipped writes once the other has stopped", async () => {
+  test("leaves the newer data alone, even with writes of its own, until the operator chooses", async () => {
     const { owner, drill } = await lose();
     await owner.change(3);
-    await time.pass(20_000);
-    expect(owner.shipper.status).toMatchObject({ error: expect.stringContaining("is still running") });
     await stop(drill);
-    expect(restore(owner.store, 4)).toEqual(owner.log.newest);
-    expect(await stop(owner.shipper)).toBeNull();
-  });
-
-  test("leaves the newer data alone until it has a write to save", async () => {
-    const { owner, drill } = await lose();
-    await stop(drill);
-    await time.pass(40_000);
+    await time.pass(90_000);
     expect(owner.store.names("ltx/0/")).toHaveLength(3);
-    await owner.change(3);
-    expect(restore(owner.store, 4)).toEqual(owner.log.newest);
-    await stop(owner.shipper);
+    expect(owner.shipper.status).toMatchObject({ error: expect.stringMatching(/newer data.*-replicate-takeover/) });
+    expect(await stop(owner.shipper)).toContain("lacks the changes");
   });
+});
+
+test("an owner gets the backup back with its unshipped writes from a drill that has changed nothing", async () => {
+  const owner = await startOwner();
+  owner.node.isLeading = false;
+  const drill = startSuccessor(owner.store, owner.log);
+  await time.pass(10_000);
+  owner.node.isLeading = true;
+  await time.pass(5_000);
+  await owner.change(3);
+  expect(await ownerOf(owner.store)).toBe("two");
+  await stop(drill.shipper);
+  expect(restore(owner.store, 3)).toEqual(owner.log.newest);
+  expect(await stop(owner.shipper)).toBeNull();
 });
 
 test("an earlier leader of a cluster that has lost the backup doesn't mistake shipped writes for unshipped ones", async () => {
@@ -284,7 +357,7 @@ test("an earlier leader of a cluster that has lost the backup doesn't mistake sh
   for (const node of [owner.node, later]) node.catchUp();
   await time.pass(2_000);
   later.isLeading = false;
-  const drill = ship(owner.store, copyOf(owner.log, 3, 1, "two").node, { restored: { txid: 3, again: null } }).shipper;
+  const drill = ship(owner.store, copyOf(owner.log, 3, 1, "two").node, { restored: { txid: 3, point: null } }).shipper;
   await time.pass(10_000);
   later.isLeading = true;
   await time.pass(5_000);
@@ -330,7 +403,7 @@ describe("an owner whose store charges for requests", () => {
     const owner = await startOwner({ chargesRequests: true });
     for (let change = 0; change < changes; change++) await owner.change(3);
     await owner.kill();
-    const next = startSuccessor(owner.store, owner.log);
+    const next = startSuccessor(owner.store, owner.log, { restored: { txid: 2 + changes, point: null } });
     await time.pass(withinMs);
     expect(next.shipper.status).toMatchObject({ shipping: true });
     await stop(next.shipper);

@@ -19,6 +19,8 @@ const stranger: TakeoverFacts = {
   isOwnerGone: false,
   silentMs: 0,
   missedTxid: null,
+  canCatchUp: false,
+  hasChanges: false,
 };
 const successor: TakeoverFacts = { ...stranger, isSuccessor: true, presence: "running" };
 
@@ -53,12 +55,23 @@ test.each<Row>([
   expect(decideTakeover({ ...successor, ...facts })).toEqual({ type });
 });
 
-test.each<[string, Partial<TakeoverFacts>, TakeoverDecision]>([
-  ["a running owner", {}, { type: "wait" }],
-  ["the flag and a minute of silence", { mayReplace: true, silentMs: 60_000 }, { type: "wait" }],
-  ["the owner gone", { isOwnerGone: true }, { type: "catch-up", txid: txid(7) }],
-  ["a stopped owner", { presence: "stopped" }, { type: "catch-up", txid: txid(7) }],
-  ["its predecessor's late upload", { isLateUpload: true }, { type: "catch-up", txid: txid(7) }],
-])("a successor without writes keeps newer data when it finds %s", (_, facts, expected) => {
-  expect(decideTakeover({ ...successor, missedTxid: txid(7), ...facts })).toEqual(expected);
+test.each<Row>([
+  ["a running owner", {}, "wait"],
+  ["the flag and a minute of silence", { mayReplace: true, silentMs: 60_000 }, "wait"],
+  ["the owner gone", { isOwnerGone: true }, "catch-up"],
+  ["a stopped owner", { presence: "stopped" }, "catch-up"],
+  ["its predecessor's late upload", { isLateUpload: true }, "catch-up"],
+])("a successor that can restore the replica's newer data finds %s", (_, facts, type) => {
+  expect(decideTakeover({ ...successor, missedTxid: txid(7), canCatchUp: true, ...facts })).toEqual({ type });
+});
+
+test.each<Row>([
+  ["a running owner", {}, "wait"],
+  ["the owner gone", { isOwnerGone: true }, "behind"],
+  ["the owner gone, and writes of its own", { isOwnerGone: true, hasChanges: true }, "behind"],
+  ["the owner gone, and the flag", { isOwnerGone: true, mayReplace: true }, "acquire"],
+  ["its predecessor's late upload", { isLateUpload: true }, "behind"],
+  ["its predecessor's late upload after a write", { isLateUpload: true, hasChanges: true }, "acquire"],
+])("a successor that can't restore the replica's newer data finds %s", (_, facts, type) => {
+  expect(decideTakeover({ ...successor, missedTxid: txid(7), ...facts })).toMatchObject({ type });
 });

@@ -80,6 +80,7 @@ export class Machine {
   readonly committedConfiguration: () => Configuration;
   isRestoring = () => false;
   isDownloading = () => false;
+  foundingRefusal = async (): Promise<string | null> => null;
   isOpen = true;
   end: FormationOutcome | null = null;
   readonly #machines: Machines;

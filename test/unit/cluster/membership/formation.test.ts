@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { formationPlan } from "../../../../src/core/cluster/membership/formation.ts";
 import { type Configuration, noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
@@ -36,6 +36,49 @@ test("a node that restores from a backup keeps trying to join while the first no
   await machines.harness.run(10_000);
   expect([n2.end, n1.joined.length]).toEqual([formed, 1]);
   n2.stop.abort();
+});
+
+describe("a node that must not create a cluster", () => {
+  const refused = { type: "failed", reason: "there is a backup" };
+  const refuse = async (): Promise<string> => refused.reason;
+
+  test.each(["", "-bootstrap-expect 1 -join n1:4002"])(
+    "gives up with the reason, with the flags '%s'",
+    async (flags) => {
+      const machines = new Machines();
+      const n1 = await machines.add("n1", flags);
+      n1.foundingRefusal = refuse;
+      n1.run();
+      await machines.harness.run(30_000);
+      expect([n1.end, n1.clusterIds]).toEqual([refused, []]);
+    },
+  );
+
+  test("doesn't register as the first leader", async () => {
+    const machines = new Machines();
+    const n1 = await machines.add("n1", "-disco-mode consul-kv");
+    const claim = vi.fn(async () => true);
+    Object.assign(n1.joinAddresses, { isVacant: true, claim });
+    n1.foundingRefusal = refuse;
+    n1.run();
+    await machines.harness.run(30_000);
+    expect([n1.end, claim.mock.calls]).toEqual([refused, []]);
+  });
+
+  test.each(["-join n1:4002", "-bootstrap-expect 2 -join n1:4002,n2:4002"])(
+    "joins one that exists, with %s",
+    async (flags) => {
+      const machines = new Machines();
+      await machines.add("n1", "");
+      machines.lead(nodeId("n1"), { members: [voter("n1")] });
+      const n2 = await machines.add("n2", flags);
+      n2.foundingRefusal = refuse;
+      n2.run();
+      await machines.harness.run(30_000);
+      expect(n2.end).toEqual(formed);
+      n2.stop.abort();
+    },
+  );
 });
 
 describe("the cluster formation plan", () => {

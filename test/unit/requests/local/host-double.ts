@@ -48,7 +48,7 @@ export class HostDouble implements RequestContext {
   };
   readonly mayReadNow = (): boolean => false;
   writeStartedMs = 0;
-  clientWrites = 0;
+  writeGate: RequestContext["writeGate"] = null;
   readonly isBlockedTooLong = (): boolean => false;
   readonly isOpen = true;
   readonly shortReads: RequestContext["shortReads"] = {
