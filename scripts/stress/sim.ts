@@ -23,7 +23,8 @@
  *   --long-writes          gives every seed named databases, whose writes all run beside the writer and commit in pieces
  *   --suspension           lets every seed ship its log, and suspends a sole voter; use it with --voters 1
  *   --rewrites             gives every seed one named database, which is rewritten faster than the sweeps can follow
- *   --disaster NAME        ends every run with this disaster: recovery, restore, load, "lost receipts" or "second node". Can be repeated
+ *   --disaster NAME        ends every run with this disaster: recovery, restore, load, "lost receipts", "second node" or "lost disk".
+ *                          Can be repeated
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --targeted-fault NAME  injects this fault from test/simulation/targeted-faults.ts
  *   --http-threads N       number of serving threads of every node

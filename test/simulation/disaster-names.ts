@@ -1,4 +1,4 @@
-const names = ["recovery", "restore", "load", "lost receipts", "second node"] as const;
+const names = ["recovery", "restore", "load", "lost receipts", "second node", "lost disk"] as const;
 
 /** The disasters with which a run can end (see `Disasters`). */
 export type DisasterName = (typeof names)[number];

@@ -7,6 +7,7 @@ import { watchNodes } from "./harness/node-watch.ts";
 import type { HttpRequest } from "./harness/simulated-http.ts";
 import type { SimulatedNetwork } from "./harness/simulated-network.ts";
 import { type Simulation, Violation } from "./harness/simulation.ts";
+import { LostDisk } from "./lost-disk.ts";
 import type { Machine } from "./machine.ts";
 import { SecondNode } from "./second-node.ts";
 import type { Payments } from "./workload/payments.ts";
@@ -79,7 +80,7 @@ export class Disasters {
     this.#watchElections();
     this.#supervise();
     for (const name of names) {
-      if (name === "second node") continue;
+      if (name === "second node" || name === "lost disk") continue;
       this.#startClients();
       await this.#pause(1_500);
       this.#site.payments.proxy.hold();
@@ -91,23 +92,26 @@ export class Disasters {
       check?.(numbers);
     }
     this.#supervised.clear();
-    if (overridden?.includes("second node") ?? rng.chance(0.3)) await this.#addSecondNode();
+    if (overridden?.includes("second node") ?? rng.chance(0.3)) await this.#runSingleNodes("second node");
+    if (overridden?.includes("lost disk") ?? rng.chance(0.2)) await this.#runSingleNodes("lost disk");
   }
 
-  /** Comes last, because the clients' checks expect a single cluster. */
-  async #addSecondNode(): Promise<void> {
+  /** These come last, because the clients' checks expect a single cluster. */
+  async #runSingleNodes(name: "second node" | "lost disk"): Promise<void> {
     const { machines, context } = this.#site;
-    const [owner, second] = machines;
-    if (!context.options.isShipping || owner === undefined || second === undefined) return;
-    this.#sim.line("sim", "disaster: second node");
-    this.#sim.coverage.hit("disaster: second node");
+    const [first, second] = machines;
+    if (!context.options.isShipping || first === undefined) return;
+    if (name === "second node" && second === undefined) return;
+    this.#sim.line("sim", `disaster: ${name}`);
+    this.#sim.coverage.hit(`disaster: ${name}`);
     this.#stop(machines);
-    await new SecondNode(this.#sim).run(owner.node, second.node);
+    if (name === "lost disk") await new LostDisk(this.#sim, first.node).run();
+    else await new SecondNode(this.#sim).run(first.node, present(second, "it was checked").node);
   }
 
   /** Returns a further check of the payments that the cluster has afterwards. */
   async #suffer(
-    name: Exclude<DisasterName, "second node">,
+    name: Exclude<DisasterName, "second node" | "lost disk">,
   ): Promise<((numbers: readonly number[]) => void) | undefined> {
     this.#sim.coverage.hit(`disaster: ${name}`);
     switch (name) {

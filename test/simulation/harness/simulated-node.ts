@@ -99,6 +99,10 @@ export class SimulatedNode {
     return this.#disk;
   }
 
+  get store(): SimulatedStore {
+    return this.#store;
+  }
+
   /** Name of its newest process among all that ever ran here. */
   get processName(): string {
     return `${this.name}#${this.#processes}`;
