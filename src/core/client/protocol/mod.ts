@@ -30,7 +30,6 @@ export {
   outcomeCodes,
   type RequestKind,
   recordFailover,
-  tooOld,
 } from "./retry.ts";
 export { backoffMs, isHarmlessPragma, nextNode, retryMs, withDatabase } from "./routing.ts";
 export {

@@ -25,7 +25,6 @@ export type Attempt<T> =
 export type FailedAttempt = Exclude<Attempt<never>, { type: "done" }>;
 export type Unanswered = Exclude<FailedAttempt, { type: "refused" }>;
 
-export const tooOld = "the node runs a version of quolite without idempotency keys: upgrade it first";
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
 type NodeFailure = HranaFailure & { readonly retryable?: true };
