@@ -65,7 +65,7 @@ function contentsOf(operation: Operation, isGuarded: boolean): [string, Content]
     400: errors,
     ...(isGuarded && { 401: errors }),
     403: text,
-    ...(has("db", "name", "profile", "path") && { 404: errors }),
+    ...(has("db", "db.dump", "name", "profile", "path") && { 404: errors }),
     ...(body !== undefined && { 408: text }),
     ...(has("tx", "tx.required", "mode") && { 409: text }),
     ...(has("Idempotency-Key") && { 409: errors, 422: errors, 501: errors }),

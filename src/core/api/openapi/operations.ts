@@ -216,11 +216,11 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       also: { 409: text, 422: text, 507: text },
     }),
     "GET /db/backup": op("backup", "Download a consistent copy of the database", backup, {
-      takes: ["db", "fmt.backup", "tables", "vacuum", "compress", "noleader", ...toLeader],
+      takes: ["db.dump", "fmt.backup", "tables", "vacuum", "compress", "noleader", ...toLeader],
     }),
     "POST /db/load": op("load", "Load a SQLite file or a dump", textOf("text/plain", { schema: loaded }), {
-      note: "A file replaces the database. The response is JSON with the content type of text, as in rqlite.",
-      takes: ["db", "timings", "pretty", ...toLeader],
+      note: "A file replaces the database. The response is JSON with the content type of text, as in rqlite. A statement that fails has the same response, but the status 400.",
+      takes: ["db.dump", "timings", "pretty", ...toLeader],
       body: binary,
       also: { 409: text },
     }),
@@ -352,7 +352,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       "libsqlDump",
       "Download the database as SQL",
       file("application/sql"),
-      taking("db", "preserve_row_ids"),
+      taking("db.dump", "preserve_row_ids"),
     ),
     "POST /v1/namespaces/*": op(
       "createNamespace",

@@ -15,6 +15,7 @@ import {
   type Clock,
   delay,
   type Entropy,
+  FileError,
   type HttpClient,
   HttpClientError,
   type HttpClientResponse,
@@ -169,6 +170,8 @@ export class ApiClient {
         return await this.#follow(request);
       } catch (error) {
         if (!(error instanceof HttpClientError)) throw error;
+        // The file that was being sent has failed, not the node.
+        if (error.cause instanceof FileError) throw error.cause;
         if (error.code === "aborted") throw new NoResponseError("interrupted", { cause: error.code });
         // No other node can answer for this one.
         if (request.base !== undefined) throw new NoResponseError(error.message);
