@@ -157,7 +157,8 @@ async function runFiles(api: DescribedClient): Promise<void> {
   await api.call("backup", "fmt=sql&compress");
   const body = await api.call("backup", "vacuum");
   await api.call("load", "timings", { body });
-  await api.call("load", "", { body: Buffer.from("CREATE TABLE loaded(x); nonsense") });
+  await api.call("load", "", { body: Buffer.from("CREATE TABLE loaded(x)") });
+  await api.call("load", "db=(default)", { body: Buffer.from("nonsense"), status: 400 });
   await api.call("boot", "", { body });
   // A checkpoint fails while a reader is at work, and has another status if nothing is new.
   await eventually(() => api.call("execute").then(() => api.call("snapshot")));
