@@ -26,12 +26,11 @@ export interface NewestBackup extends StoredState {
   readonly isCurrent: boolean;
 }
 
-/** Whether the store has refused a request for lack of a permission. */
+/** The statuses by which a store, or a gateway in front of it, says that it will never serve this kind of request to this client. */
+const denials: readonly unknown[] = [401, 403, 404, 405, 501];
+
 export const isDenial = (error: unknown): boolean =>
-  isError(error) &&
-  error.name === "StoreRefusal" &&
-  "status" in error &&
-  (error.status === 401 || error.status === 403);
+  isError(error) && error.name === "StoreRefusal" && "status" in error && denials.includes(error.status);
 
 /** Returns a name that all backups of one configuration share, with or without a timestamp. */
 export const seriesName = ({ name }: Pick<BackupPlace, "name">): string =>
