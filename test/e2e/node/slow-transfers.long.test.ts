@@ -34,7 +34,7 @@ async function distantService(stored?: Uint8Array) {
   const server = createServer(async (request, response) => {
     if (request.method === "PUT" || request.method === "POST") {
       uploads.push((await buffer(request).catch(() => [])).length);
-      response.end();
+      response.writeHead(200, { etag: '"1"' }).end();
     } else response.writeHead(stored ? 200 : 404, { etag: '"1"', "content-length": stored?.length ?? 0 }).end(stored);
   });
   const port = await freePort();

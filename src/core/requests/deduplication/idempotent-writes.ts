@@ -13,8 +13,10 @@ import {
   withRaftIndex,
 } from "../../sql/results/mod.ts";
 import {
+  awaitGate,
   canceled,
   type Fate,
+  gateRefusal,
   type LocalReply,
   leadsIn,
   type NodeWork,
@@ -65,6 +67,7 @@ export class IdempotentWrites {
   async run(work: NodeWork & WorkOrigin, forwardId: ForwardAttempt, caller: Caller): Promise<IdempotentResult> {
     const { recent } = this.#host;
     const { id, sinceIndex, isRetry } = forwardId;
+    if (gateRefusal(this.#host) !== null && leadsIn(this.#host, forwardId.term)) await awaitGate(this.#host);
     for (;;) {
       if (!leadsIn(this.#host, forwardId.term)) return { type: "not-leader", isRead: false };
       const running = this.#running.get(id);

@@ -71,6 +71,21 @@ function executed(index: number | null, text = answerText): void {
   task.result({ type: "json", body: bytes(text), failure: null, statements: 1 });
 }
 
+test.each([
+  ["opens", null, answerText],
+  ["stays closed", "no writes here", "text: no writes here"],
+])("a forwarded write waits for a closed gate, which %s", async (_, writeRefusal, expected) => {
+  const decided = Promise.withResolvers<void>();
+  host.writeGate = { writeRefusal: "undecided", requestWrites: () => decided.promise };
+  const reply = run();
+  await later();
+  Object.assign(host.writeGate, { writeRefusal });
+  decided.resolve();
+  await later();
+  if (writeRefusal === null) executed(11);
+  expect(await reply).toBe(expected);
+});
+
 describe("a retried write", () => {
   test("a retried write shares the reply of the attempt that is still running", async () => {
     const both = [run(), run(retry)];
