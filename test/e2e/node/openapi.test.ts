@@ -238,7 +238,7 @@ async function runOthers(api: DescribedClient): Promise<void> {
   await api.call("hranaPipelineV3", "db=missing", { status: 404 });
   await api.call("hranaPipelineV3", "read_level=none&freshness=1s");
   await api.call("hranaPipelineV3", "lift_timeout", { user: "all" });
-  await api.call("libsqlDump", "preserve_row_ids=false");
+  await api.call("libsqlDump", "preserve_row_ids=false&db=(default)");
   await api.call("createNamespace", "", { path: "globex/create", body: {} });
   await api.call("dropNamespace", "", { path: "globex" });
   await api.call("getStatus", "key=os.pid");
@@ -255,7 +255,7 @@ async function runOthers(api: DescribedClient): Promise<void> {
 test.for(runtimesFor("bun"))("every operation's responses on %s match /openapi.json", async (runtime) => {
   const file = join(workspace(), "users.json");
   writeFileSync(file, JSON.stringify(users));
-  const cluster = await idleCluster([runtime, runtime], ["-auth", file, "-cluster-key", keyFile]);
+  const cluster = await idleCluster([runtime, runtime], ["-auth", file, "-cluster-key", keyFile, "-http-pprof"]);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   await (await first.launch()).ready("/openapi.json");
   const api = new DescribedClient(first.url, await (await fetch(`${first.url}/openapi.json`)).text());
