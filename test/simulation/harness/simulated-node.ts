@@ -177,8 +177,8 @@ export class SimulatedNode {
         ...this.#options,
         threadPauses: this.#threadPauses,
         commandLine: [
-          "-without-cluster-key",
           ...ownFlags,
+          "-without-cluster-key",
           `-raft-addr=${this.listenAddress}`,
           ...this.moreFlags,
           this.dir,
