@@ -97,7 +97,7 @@ test("guests of one database on three runtimes get nothing of the others, and ou
   }
 });
 
-test("a guest of one database follows a load and a restored hub, and forgets its database for another", async () => {
+test("a guest of one database follows a load and a restored hub, and keeps its data when its token is for another", async () => {
   const cluster = await startCluster(["node"], clusterKeyFlags());
   const hub = cluster.node(1);
   await createShops(hub, "a", "b");
@@ -119,12 +119,9 @@ test("a guest of one database follows a load and a restored hub, and forgets its
   expect(filesWith(till.dir, "lost with the hub")).toContain(join(till.dir, "replaced.sqlite"));
 
   copyFileSync(await guestToken(hub, "moved", { db: "b" }), tokenFile);
-  const ofB = `SELECT count(*) FROM sales WHERE item = '${secretOf("b")}'`;
-  await eventually(async () => expect(await numberOf(till, ofB, "?level=none")).toBe(1));
-  await eventually(() => write(till, "INSERT INTO sales VALUES('for b')"));
-  expect(await asAdmin(hub, "/db/query?db=b", ["SELECT count(*) FROM sales"])).toMatchObject({
-    results: [{ values: [[2]] }],
-  });
+  await expectProblem(till, "token is for another database");
+  expect((await ask(till, "/db/query?level=none&q=SELECT+1")).status).toBe(503);
   await till.stop();
-  expect(filesWith(till.dir, secretOf("a"), "lost with the hub")).toEqual([]);
+  for (const text of [secretOf("a"), "lost with the hub"]) expect(filesWith(till.dir, text)).not.toEqual([]);
+  expect(filesWith(till.dir, secretOf("b"))).toEqual([]);
 });
