@@ -201,20 +201,21 @@ export class Backups {
   /** Returns why this node must not create the cluster with this ID, or null. Call it after `prepare`. */
   async foundingRefusal(clusterId: string, stopping: AbortSignal): Promise<string | null> {
     if (!this.#writesBackups) return null;
-    const ask = (flag: string, check: (signal: AbortSignal) => Promise<string | null>): Promise<string | null> =>
+    const ask = (question: string, check: (signal: AbortSignal) => Promise<string | null>): Promise<string | null> =>
       withTimeLimit(this.#ports.timers, startCheckMsMax, (limit) => {
         const signal = AbortSignal.any([stopping, limit]);
         return unlessAborted(signal, check(signal));
       }).catch((error: unknown) => {
         // Each upload is checked too, so the backup is safe anyway.
-        this.#log.log("quolite", `starting without knowing whether ${flag} finds a backup: ${messageOf(error)}`);
+        this.#log.log("quolite", `starting without knowing whether ${question}: ${messageOf(error)}`);
         return null;
       });
-    const [replicated, scheduled] = await Promise.all([
-      ask("-replicate", (signal) => this.#shipping.checkStart(clusterId, this.#restore, signal)),
-      ask("-auto-backup", (signal) => this.#scheduled.checkStart(clusterId, this.#origin, signal)),
+    const [unsuitable, replicated, scheduled] = await Promise.all([
+      ask("the store of -replicate is suitable", (signal) => this.#shipping.checkStore(signal)),
+      ask("-replicate finds a backup", (signal) => this.#shipping.checkStart(clusterId, this.#restore, signal)),
+      ask("-auto-backup finds a backup", (signal) => this.#scheduled.checkStart(clusterId, this.#origin, signal)),
     ]);
-    return replicated ?? scheduled;
+    return unsuitable ?? replicated ?? scheduled;
   }
 
   /** Loads the backup if this node is the first leader, then starts backups. Call once the node has joined its cluster. */

@@ -72,6 +72,13 @@ export class Shipping {
     return this.#plan !== null && restore.restoredFrom(this.#plan.replica.name) !== null;
   }
 
+  /** See `checkStore`. */
+  async checkStore(signal: AbortSignal): Promise<string | null> {
+    if (this.#plan === null) return null;
+    const { checkStore } = await import("../backup/log/mod.ts");
+    return checkStore(this.#plan.replica, signal);
+  }
+
   /** See `checkReplicaStart`. */
   async checkStart(clusterId: string, restore: AutoRestore, signal: AbortSignal): Promise<string | null> {
     if (this.#plan === null) return null;

@@ -8,5 +8,5 @@ export { ReplicaReader } from "./replica-reader.ts";
 export { ReplicaSource } from "./replica-source.ts";
 export { RestoreProgress } from "./restore-progress.ts";
 export { parseRestoreTarget, type RestoreTarget } from "./restore-target.ts";
-export { checkReplicaStart } from "./start-check.ts";
+export { checkReplicaStart, checkStore } from "./start-check.ts";
 export type { RestoreAgain, Standby } from "./takeover.ts";

@@ -32,10 +32,25 @@ export function startRefusal({ clusterId, restored, mayReplace }: NewCluster, re
     if (newestTxid === 0 || mayReplace) return null;
     return `${name} holds the backup of another cluster, and a new one would lack its data. To continue from that backup, add -restore-from with the URL of -replicate. To begin anew, use another URL, or add -replicate-takeover`;
   }
-  const earlier = rollbacks.find(({ point }) => point === restored.point);
-  // A rollback that was recorded but never uploaded may be tried again.
-  if (earlier === undefined || newestTxid <= earlier.replacedTxid) return null;
-  return `${name} has already been rolled back to ${earlier.point}, and doing so again would discard all writes since. To keep them, remove -restore-at. To discard them, pass the TXID with which that rollback began, ${txidText(txid(earlier.replacedTxid + 1))}, or another one from quolite restore -list`;
+  const earlier = earlierRollback(rollbacks, restored.point, newestTxid);
+  return earlier && `${name} ${repeatedRollbackText(earlier)}`;
+}
+
+/** Returns the rollback that one to this point would repeat, or null. One that was recorded but never uploaded may be tried again. */
+export const earlierRollback = (
+  rollbacks: readonly Rollback[],
+  point: string | null,
+  newestTxid: number,
+): Rollback | null => rollbacks.find((one) => one.point === point && newestTxid > one.replacedTxid) ?? null;
+
+/** Completes a sentence about the replica. */
+export const repeatedRollbackText = ({ point, replacedTxid }: Rollback): string =>
+  `has already been rolled back to ${point}, and doing so again would discard all writes since. To keep them, remove -restore-at. To discard them, pass the TXID with which that rollback began, ${txidText(txid(replacedTxid + 1))}, or another one from quolite restore -list`;
+
+/** Returns why no cluster may be created with this store, or null. The shipper probes again, and logs the store's errors and warnings. */
+export async function checkStore(replica: BackupReplica, signal: AbortSignal): Promise<string | null> {
+  const fault = await replica.probe(signal, () => undefined).catch(() => null);
+  return fault && `nothing can be replicated to ${replica.name}: ${fault}`;
 }
 
 /** Returns why the cluster must not be created, or null. Rejects if the store fails. */
@@ -45,13 +60,8 @@ export async function checkReplicaStart(
   signal: AbortSignal,
 ): Promise<string | null> {
   const { name } = replica;
-  const [fault, files, rollbacks] = await Promise.all([
-    // Credentials that can't write may still show the backup. The shipper probes again, and logs errors and warnings.
-    replica.probe(signal, () => undefined).catch(() => null),
-    replica.files(signal),
-    cluster.restored?.point == null ? [] : replica.rollbacks(signal),
-  ]);
-  if (fault !== null) return `nothing can be replicated to ${name}: ${fault}`;
+  const files = await replica.files(signal);
+  const rollbacks = cluster.restored?.point == null ? [] : await replica.rollbacks(signal);
   // An owner records itself before its first file.
   const { clusterId: ownerId } = await replica.owner(signal);
   return startRefusal(cluster, { name, ownerId, newestTxid: newestOf(files)?.last ?? 0, rollbacks });

@@ -12,6 +12,7 @@ import {
   type StoredHeader,
 } from "./replica.ts";
 import { changesLevel, newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
+import { earlierRollback, repeatedRollbackText } from "./start-check.ts";
 import type { ClaimState, Need, Succession } from "./succession.ts";
 import { decideTakeover, isFree, type ReplicaFacts } from "./takeover-rules.ts";
 
@@ -214,7 +215,21 @@ export class Takeover {
     if (verdict?.type === "unsure") return verdict;
     const conflict = verdict?.type === "conflict" ? verdict.reason : null;
     if (isOwn && conflict === null) return this.#continue(clusterId, files, newest);
+    const repeated = isOwn ? null : await this.#repeatedRollback(file?.last ?? 0);
+    if (repeated !== null) return repeated;
     return this.#contest(standing, { file, newest, conflict, isOtherGone });
+  }
+
+  /** The check before the cluster was created is skipped if the store is slow. */
+  async #repeatedRollback(newestTxid: number): Promise<Refusal | null> {
+    const { node, replica, signal } = this.#deps;
+    const point = node.standby?.point ?? null;
+    const earlier = point === null ? null : earlierRollback(await replica.rollbacks(signal), point, newestTxid);
+    if (earlier === null) return null;
+    return {
+      type: "blocked",
+      reason: `it ${repeatedRollbackText(earlier)}. Either way, start with an empty data directory`,
+    };
   }
 
   /** If the owner's newest file is damaged, an earlier one still shows whether this database is behind the backup. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { BackupReplica } from "../../../../src/core/backup/log/replica.ts";
 import {
-  checkReplicaStart,
+  checkStore,
   type NewCluster,
   type StoredReplica,
   startRefusal,
@@ -38,6 +38,6 @@ test.each([
   ["overwrites files", { put: async () => "stored" }],
 ])("no cluster is created with a store that %s", async (fault, changes) => {
   const { place } = Object.assign(new MemoryStore(() => 0), changes);
-  const refusal = await checkReplicaStart(new BackupReplica(place), empty, new AbortController().signal);
+  const refusal = await checkStore(new BackupReplica(place), new AbortController().signal);
   expect(refusal).toContain(`the store ${fault}`);
 });

@@ -255,15 +255,18 @@ describe("a successor on standby", () => {
     await Promise.all([stop(leader.shipper), follower.shipper.finish(0)]);
   });
 
-  test("goes back to a chosen restore point if the owner had stopped before, and records that", async () => {
+  test("goes back to a chosen restore point if the owner had stopped before, but only once", async () => {
     const owner = await startOwner();
     await owner.change(3);
     await stop(owner.shipper);
     const next = startSuccessor(owner.store, owner.log, { restored: { txid: 2, point } });
     await time.pass(2_000);
     expect(restore(owner.store, 4)).toEqual(next.own.newest);
-    expect(await new Response(await owner.store.get("quolite-rollbacks", null)).text()).toBe(`${point} 3\n`);
     await stop(next.shipper);
+    const again = ship(owner.store, copyOf(owner.log, 2, 0, "three").node, { restored: { txid: 2, point } });
+    expect(await tryWrite(again)).toMatch(/already been rolled back.*remove -restore-at.*0000000000000004/);
+    expect(owner.store.names("ltx/0/")).toHaveLength(4);
+    await stop(again.shipper);
   });
 
   test("goes back to a chosen restore point only for a client's write if the owner was still running", async () => {
