@@ -202,7 +202,6 @@ export class ClientTransaction implements Transaction {
         : withoutBegin(await this.#link.send<BatchResponse>({ baton, requests: [first] }, until));
     let response: PipelineResponse;
     try {
-      this.#attempt.guard?.();
       response = await this.#replay.send({ request, send }, this.#stream.baton, signal);
     } catch (error) {
       this.#lost ??= { error };

@@ -32,8 +32,6 @@ export interface Transport {
   readonly consistency: Consistency;
   /** How often a remote node has failed to answer, or credentials were renewed. Either may have cost a transaction. */
   readonly failovers?: number;
-  /** Only for an embedded node. Returns a function that throws once the node, as a guest, serves another database than it does now. */
-  guard?(): () => void;
   /** Returns the parsed response. Rejects if the request has failed as a whole. */
   send(request: HranaRequest, signal: AbortSignal | null, key?: string, options?: SendOptions): Promise<unknown>;
   /** Returns the response to a cursor request as a stream. */

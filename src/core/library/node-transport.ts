@@ -85,7 +85,6 @@ const withLiftedTimeout = (given: RequestOptions): RequestOptions => ({
 const liveIntervalMs = 100;
 /** Belongs to no history, so a change stream that resumes after it begins with a reset. */
 const foreignEventId = "superseded";
-const reassignedText = "this guest was given another database after the call had begun";
 const noLeaderText = "the cluster has no leader, or this node can't reach it";
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
@@ -98,14 +97,7 @@ const directTerms = {
 
 type NodeRun = Pick<
   NodeServer,
-  | "copyScope"
-  | "copyStatus"
-  | "directReads"
-  | "ownerAuthorization"
-  | "httpApp"
-  | "isSuperseded"
-  | "mayBeMounted"
-  | "runDirect"
+  "copyStatus" | "directReads" | "ownerAuthorization" | "httpApp" | "isSuperseded" | "mayBeMounted" | "runDirect"
 > & {
   readonly service: Pick<
     NodeServer["service"],
@@ -114,7 +106,7 @@ type NodeRun = Pick<
 };
 
 /** The parts of the node that the database uses. */
-export type DatabaseNode = Pick<RestartingNode, "ended" | "isReassignedSince" | "restarting" | "stop"> & {
+export type DatabaseNode = Pick<RestartingNode, "ended" | "restarting" | "stop"> & {
   readonly current: NodeRun;
 };
 
@@ -212,22 +204,6 @@ export class NodeTransport implements Transport {
     );
   }
 
-  guard(): () => void {
-    const run = this.#node.current;
-    return () => {
-      if (this.#node.isReassignedSince(run)) throw failure("NO_SUCH_DATABASE", reassignedText);
-    };
-  }
-
-  /** Binds a call to the database that the node serves now. After a restart, a guest may serve another tenant's. */
-  #inSameDatabase<T>(call: () => T): () => T {
-    const guard = this.guard();
-    return () => {
-      guard();
-      return call();
-    };
-  }
-
   async tokens(request: TokenRequest): Promise<unknown> {
     const reply = await this.#whenServing(null, () =>
       this.#node.current.service.tokens({ ...request, timeoutMs: requestOptions.timeoutMs }, this.#callerUntil(null)),
@@ -240,8 +216,7 @@ export class NodeTransport implements Transport {
 
   /** `Value` is what the node answers to this type of call. A call that a restart has kept from having an effect is repeated after it. */
   async outbox<Value>(call: OutboxCall): Promise<Value> {
-    const serve = (): Promise<OutboxReply> => this.#node.current.service.outbox(call, this.#callerUntil(null));
-    const submit = call.type === "add" ? this.#inSameDatabase(serve) : serve;
+    const submit = (): Promise<OutboxReply> => this.#node.current.service.outbox(call, this.#callerUntil(null));
     for (;;) {
       if (this.#root.#isClosed) throw closedFailure();
       const reply = await this.#whenServing(null, submit);
@@ -259,9 +234,8 @@ export class NodeTransport implements Transport {
 
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
     const { options, timeoutMs } = this.#requestOptions;
-    const submit = this.#inSameDatabase(() =>
-      this.#node.current.service.lease({ request, timeoutMs, ...choiceOf(options) }, this.#callerUntil(signal)),
-    );
+    const submit = () =>
+      this.#node.current.service.lease({ request, timeoutMs, ...choiceOf(options) }, this.#callerUntil(signal));
     const reply = await this.#whenServing(signal, submit);
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
@@ -302,7 +276,7 @@ export class NodeTransport implements Transport {
   /** Retries while the cluster lacks a leader. Each attempt needs a new call, because the node takes ownership of its body. */
   async #reply(call: () => ServiceCall, signal: AbortSignal | null, first: Reply | null = null): Promise<OpenReply> {
     const { clock, timers } = this.#ports;
-    const submit = this.#inSameDatabase(() => this.#node.current.service.submit(call(), this.#callerUntil(signal)));
+    const submit = () => this.#node.current.service.submit(call(), this.#callerUntil(signal));
     for (let failures = 0, endMs = 0; ; failures++) {
       const given = failures === 0 ? first : null;
       if (given === null) signal?.throwIfAborted();
@@ -390,7 +364,7 @@ export class NodeTransport implements Transport {
   }
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
-    const findApp = this.#inSameDatabase(() => this.#node.current.httpApp());
+    const findApp = () => this.#node.current.httpApp();
     const options = { method: "POST", body: await sendable(data), signal, duplex: "half" } as RequestInit;
     const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
     const app = await this.#whenServing(signal, findApp);
@@ -403,9 +377,7 @@ export class NodeTransport implements Transport {
     const isAddress = typeof input === "string" || input instanceof URL;
     const given = isAddress ? new Request(new URL(input, "http://localhost"), options) : input;
     const request = this.#name === null ? given : new Request(withDatabase(given.url, this.#name), given);
-    const run = this.#node.current;
     await this.#node.restarting();
-    if (this.#node.isReassignedSince(run)) return new Response(`${reassignedText}\n`, { status: 404 });
     if (!isAddress && !this.#node.current.mayBeMounted) return openMountResponse();
     return (await this.#node.current.httpApp()).fetch(withOwnBody(request));
   }

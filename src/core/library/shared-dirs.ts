@@ -70,7 +70,6 @@ function sharedDir(flags: string, starting: Promise<Started>, forget: () => void
         },
         ended: node.ended,
         restarting: () => node.restarting(),
-        isReassignedSince: (run) => node.isReassignedSince(run),
         stop,
       };
       return databaseOf(shared, consistency);

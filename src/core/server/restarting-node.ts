@@ -1,5 +1,5 @@
 import { done } from "../base/mod.ts";
-import { type DamagePolicy, firstDamagePolicy, isSameScope, nextDamagePolicy } from "../cluster/copy/mod.ts";
+import { type DamagePolicy, firstDamagePolicy, nextDamagePolicy } from "../cluster/copy/mod.ts";
 import { type NodeExit, NodeServer } from "./node-server.ts";
 import type { NodeServerOptions } from "./node-stages.ts";
 
@@ -33,11 +33,6 @@ export class RestartingNode {
   /** During a restart, returns a promise for its end. Otherwise null. */
   restarting(): Promise<unknown> | null {
     return this.#current.isSuperseded && this.#state !== "ended" ? this.#next.promise : null;
-  }
-
-  /** Whether the current run serves another database than an earlier one did, because a guest has got a token for it. */
-  isReassignedSince(earlier: Pick<NodeServer, "copyScope">): boolean {
-    return earlier !== this.#current && !isSameScope(earlier.copyScope, this.#current.copyScope);
   }
 
   stop(): Promise<NodeExit> {

@@ -40,7 +40,6 @@ export class Embedded {
       current: server,
       ended: server.ended,
       restarting: () => null,
-      isReassignedSince: () => false,
       stop: () => server.stop(),
     };
     const transport = new NodeTransport(embedded, () => {}, { ...ports, log: { log: () => {} } }, linearizable);

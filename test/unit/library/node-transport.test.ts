@@ -40,7 +40,6 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
       tokens: unused,
       watch: unused,
     },
-    copyScope: { type: "all-databases" } as const,
     isSuperseded: false,
     httpApp: unused,
     copyStatus: () => ({ hasLeader: false, ageMs: 0, problem: "no connection to the hub" }),
@@ -55,7 +54,6 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     current,
     ended: new Promise<never>(() => undefined),
     restarting: () => null,
-    isReassignedSince: () => false,
     stop: async () => {
       seen.push("stop");
       return done(null);

@@ -35,8 +35,6 @@ export interface TransactionAttempt {
   readonly mode: AttemptMode;
   /** Set by the transaction after a conflict or a failover, because ORMs and applications wrap or replace its errors. */
   hasConflict?: true;
-  /** From `Transport.guard`. It keeps a transaction that has waited, or would run again, out of another tenant's database. */
-  guard?: (() => void) | undefined;
 }
 
 /** Calls `run` once, or in the mode `parallel` until it ends without a conflict. */
@@ -50,7 +48,6 @@ export async function retryConflicts<T>(
       return await run(attempt);
     } catch (error) {
       if (mode !== "parallel" || !attempt.hasConflict || conflicts + 1 === runsMax) throw error;
-      attempt.guard?.();
     }
   }
 }

@@ -34,11 +34,6 @@ export function decideScope({ held, granted, hasData }: ScopeFacts): ScopeDecisi
   return hasData() ? "refuse" : "record";
 }
 
-export const isSameScope = (one: CopyScope, other: CopyScope): boolean =>
-  one.type === "one-database" && other.type === "one-database"
-    ? one.database === other.database
-    : one.type === other.type;
-
 /** Only 0.8.0 has written this, when it moved a guest from one database to all. */
 const allText = "all";
 const recordOf = (dir: string): string => `${dir}/raft/scope`;

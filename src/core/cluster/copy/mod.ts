@@ -2,6 +2,5 @@
 
 export { CopyErasure, doubtPrefix, readErasures } from "./copy-erasure.ts";
 export { CopyKeeper, type CopyStatus } from "./copy-keeper.ts";
-export { type CopyScope, isSameScope } from "./copy-scope.ts";
 export { type DamagePolicy, firstDamagePolicy, nextDamagePolicy, stopOnDamage } from "./damage-policy.ts";
 export { prepareCopy, withKnownVoters } from "./startup.ts";
