@@ -97,7 +97,9 @@ export class PageGuard {
  */
 function mayBeBrowser(headers: Headers): boolean {
   if (headers.get("origin") !== null || headers.get("sec-fetch-site") !== null) return true;
-  if (headers.get("user-agent")?.startsWith("Mozilla/") === true) return true;
+  const agent = headers.get("user-agent") ?? "";
+  // PowerShell's `User-Agent` begins like a browser's.
+  if (agent.startsWith("Mozilla/") && !agent.includes("PowerShell/")) return true;
   const hasBrowserEncodings = /deflate|identity/.test(headers.get("accept-encoding") ?? "");
   return hasBrowserEncodings && headers.get("accept-language") !== null && headers.get("sec-fetch-mode") === null;
 }

@@ -11,6 +11,9 @@ const evil = "https://evil.example";
 const direct = { host: "evil.example:4001", connection: "keep-alive", "accept-encoding": "gzip, deflate" };
 const chromium = { ...direct, "user-agent": "Mozilla/5.0 (X11; Linux x86_64)" };
 const firefox = { ...direct, "user-agent": "", "accept-language": "" };
+const powerShell = {
+  "user-agent": "Mozilla/5.0 (Windows NT 10.0; Microsoft Windows 10.0.26100; en-US) PowerShell/7.5.0",
+};
 
 /** Returns whether a write and a WebSocket pass. Both must agree. */
 async function passes(given: Headers, config: Partial<HttpConfig> = {}): Promise<boolean> {
@@ -63,6 +66,8 @@ test.each<[string, Headers, boolean]>([
   ["rejects a host name that only begins with localhost", { ...chromium, host: "localhost.evil.example:4001" }, false],
   ["admits curl or a health check with any host name", { host: "shop.example:4001" }, true],
   ["admits Python's requests library with any host name", { ...direct, "user-agent": "python-requests/2.32" }, true],
+  ["admits PowerShell with any host name", { ...direct, ...powerShell }, true],
+  ["rejects a DNS-rebound page that poses as PowerShell", { ...firefox, ...powerShell }, false],
   ["admits Node's fetch with any host name", { ...direct, "accept-language": "*", "sec-fetch-mode": "cors" }, true],
   [
     "admits a browser behind a reverse proxy",
