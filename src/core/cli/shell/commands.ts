@@ -67,6 +67,8 @@ function headOfWhole({ files, environment }: Session, file: string): Uint8Array 
   close();
   const fault = isGzip(head) ? null : incompleteError(files, environment.outputs.targetOf(file));
   if (fault !== null) throw new CommandError(fault);
+  if (head.length === 0)
+    throw new CommandError(`${file} is empty, so there is nothing to load: check the command that has written it`);
   return head;
 }
 

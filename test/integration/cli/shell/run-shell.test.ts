@@ -543,6 +543,13 @@ test("a contentless index survives .dump and .read, and a failed load shows the 
   }
 });
 
+test.each([".restore", ".boot"])("%s refuses the empty file that a failed download leaves", async (command) => {
+  const file = join(dir, "nothing");
+  writeFileSync(file, "");
+  const { code, error } = await run([`${command} ${file}`], { node: await emptyNode() });
+  expect([code, error]).toEqual([1, expect.stringContaining(`${file} is empty`)]);
+});
+
 test.each([".restore", ".boot"])("%s loads a database only if its file has all of it", async (command) => {
   const node = await emptyNode();
   const home = mkdtempSync(join(dir, "app-"));
