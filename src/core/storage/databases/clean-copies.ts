@@ -10,7 +10,7 @@
  */
 import { databaseIdentity, done, failed, type Outcome } from "../../base/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
-import { cleanSome } from "./copy-cleaning.ts";
+import { type CleaningPosition, cleanSome, firstPosition } from "./copy-cleaning.ts";
 import { DatabasePages } from "./database-pages.ts";
 import { type DatabaseRows, hasOwnPages, type StoredDatabase } from "./database-rows.ts";
 import { addEntry, copyEntry } from "./entries.ts";
@@ -24,12 +24,11 @@ const idleSecondsMax = 60;
 
 /** The `settings` of the entry. */
 interface Progress {
-  /** Those of the source. A drop finds the entry by the identity. */
+  /** The source's identity, by which a drop finds the entry, and its name. */
   readonly identity: number;
   readonly source: string;
   readonly firstPageHash: string;
-  /** See `cleanSome`. */
-  readonly after: string | null;
+  readonly position: CleaningPosition;
   readonly isFinished: boolean;
 }
 
@@ -76,13 +75,19 @@ export function beginCleanCopy(rows: DatabaseRows, name: string, source: StoredD
   const key = rows.number(`SELECT (random() & ${2 ** 47 - 1}) + 1`);
   rows.run("INSERT INTO sqlite_sweeps VALUES(-?1, -?2)", id, key);
   const base = rows.number("SELECT base FROM sqlite_databases WHERE id = ?1", id);
-  const progress = { identity: source.identity, source: name, firstPageHash, after: null, isFinished: false };
+  const progress = {
+    identity: source.identity,
+    source: name,
+    firstPageHash,
+    position: firstPosition,
+    isFinished: false,
+  };
   return save(rows, { ...progress, id, base, key, idleSeconds: 0 });
 }
 
 function save(rows: DatabaseRows, copy: CleanCopy): CleanCopy {
-  const { identity, source, firstPageHash, after, isFinished } = copy;
-  const progress: Progress = { identity, source, firstPageHash, after, isFinished };
+  const { identity, source, firstPageHash, position, isFinished } = copy;
+  const progress: Progress = { identity, source, firstPageHash, position, isFinished };
   const sql = "UPDATE sqlite_databases SET settings = json_set(?2, '$.time', unixepoch()) WHERE id = ?1";
   rows.run(sql, copy.id, JSON.stringify(progress));
   return copy;
@@ -98,15 +103,15 @@ export function continueCleanCopy(
   const { id, base } = copy;
   // It has no limits, because a merge needs room for a second index even if the source is at its quota.
   const database = { id, layers: rows.layersOf(id, base), limits: {}, identity: databaseIdentity(copy.identity) };
-  const after = inTransaction(new DatabasePages(rows, database), open, (connection) =>
-    cleanSome(connection, copy.after),
+  const next = inTransaction(new DatabasePages(rows, database), open, (connection) =>
+    cleanSome(connection, copy.position),
   );
-  if (!after.ok) return after;
-  if (after.value !== null) return done(save(rows, { ...copy, after: after.value }));
+  if (!next.ok) return next;
+  if (next.value !== null) return done(save(rows, { ...copy, position: next.value }));
   const holder = addEntry(rows, { name: null, base: id, firstPageFrom: id, settingsFrom: id, changes: "{}" });
   rows.run("UPDATE sqlite_sweeps SET id = -?2 WHERE id = -?1", id, holder);
   rows.run("UPDATE sqlite_databases SET settings = NULL WHERE id = ?1", id);
-  return done(save(rows, { ...copy, id: holder, base: id, after: null, isFinished: true }));
+  return done(save(rows, { ...copy, id: holder, base: id, isFinished: true }));
 }
 
 function inTransaction<T>(

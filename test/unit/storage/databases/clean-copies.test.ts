@@ -184,16 +184,21 @@ test("every copy equals its source, however writes, copies, drops and unfinished
   for (const name of counts.keys()) expect(checkOf(name)).toEqual([["ok"]]);
 });
 
-test("a source whose index is corrupt is not copied, and nothing is left of the attempt", () => {
-  fillIndex();
+/** Runs SQL that no client may send. */
+function tamper(sql: string): void {
   engine.connection.mustRun("BEGIN");
   const other = engine.writer.openOther(
     60_000,
     present(pagesOf(new DatabaseRows(engine.connection), "source"), "it exists"),
   );
-  other.mustRun("UPDATE t_data SET block = x'00000000010900' WHERE id = 10");
+  expect(other.runOnSchema(sql).ok).toBe(true);
   other.close();
   engine.connection.mustRun("COMMIT");
+}
+
+test("a source whose index is corrupt is not copied, and nothing is left of the attempt", () => {
+  fillIndex();
+  tamper("UPDATE t_data SET block = x'00000000010900' WHERE id = 10");
   expect(engine.command({ type: "create", name: "copy", from: "source" })).toContain(
     "its index t, so rebuild or drop that",
   );
@@ -206,4 +211,49 @@ test.for(["(a)", "(a PRIMARY KEY) WITHOUT ROWID"])("the last bytes of a deleted 
   copy("copy");
   expect(engine.count("sqlite_pages WHERE instr(data, CAST('sample row987' AS BLOB))")).toBe(1);
   expect([has("copy", "sample row"), has("copy", "987")]).toEqual([true, false]);
+});
+
+const numbers = (count: number): string =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
+
+test("a source is not copied while its index has rows that were deleted from the external content", () => {
+  engine.in(
+    "source",
+    "CREATE TABLE docs(id INTEGER PRIMARY KEY, body)",
+    "CREATE VIRTUAL TABLE t USING fts5(body, content=docs, content_rowid=id)",
+    `${numbers(6_000)} INSERT INTO docs SELECT i - 10, iif(i = 5999, '${secret}', 'kept') FROM n`,
+    "INSERT INTO t(rowid, body) SELECT * FROM docs WHERE id <> 1",
+  );
+  copy("partial");
+  expect(matches("partial", "kept")).toEqual([[5_998]]);
+  engine.in("source", `DELETE FROM docs WHERE body = '${secret}'`);
+  expect(engine.command({ type: "create", name: "copy", from: "source" })).toMatch(/its index t, so rebuild .* 5989/);
+  engine.in("source", "INSERT INTO t(t) VALUES('rebuild')");
+  copy("copy");
+  expect([has("copy", trace), matches("copy", "kept")]).toEqual([false, [[5_999]]]);
+});
+
+test.for([
+  ["rtree(id, a, b)", "i, i", 3],
+  ["rtree(id, a, b, c, d, +note, +other)", "i, i, 0, 1, 'x', 'y'", 500],
+  ["rtree_i32(id, a, b, c, d, e, f)", "i, i, 0, 1, 0, 1", 40_000],
+] as const)("a copy has no cell of a deleted row: %s", ([module, values, count]) => {
+  const deletedId = Buffer.from("deleted!").readBigInt64BE();
+  engine.in(
+    "source",
+    `CREATE VIRTUAL TABLE t USING ${module}`,
+    `${numbers(count)} INSERT INTO t SELECT iif(i < ${count}, i, ${deletedId}), ${values} FROM n`,
+    `DELETE FROM t WHERE id > ${count}`,
+  );
+  copy("copy");
+  expect([has("source", "ted!"), has("copy", "ted!"), checkOf("copy")]).toEqual([true, false, [["ok"]]]);
+  const sums = "SELECT count(*), sum(id), sum(a) FROM t WHERE a > 0";
+  expect(engine.values("copy", sums)).toEqual(engine.values("source", sums));
+});
+
+test("a copy lacks the samples of rows that another SQLite has kept as statistics", () => {
+  tamper(`CREATE TABLE sqlite_stat4(tbl, idx, neq, nlt, ndlt, sample);
+    INSERT INTO sqlite_stat4 VALUES('users', 'by_email', '1 1', '0 0', '0 0', '${secret}')`);
+  copy("copy");
+  expect([has("source", trace), has("copy", trace)]).toEqual([true, false]);
 });
