@@ -1,13 +1,5 @@
 import { protocolTexts } from "../base/mod.ts";
-import {
-  type DatabaseError,
-  failure,
-  fromCall,
-  refusalCode,
-  type TokenInfo,
-  type TokenOptions,
-  type Tokens,
-} from "./calls/mod.ts";
+import { type DatabaseError, failure, fromCall, refusalCode, type TokenInfo, type Tokens } from "./calls/mod.ts";
 import type { TokenRequest } from "./transport.ts";
 
 const codes: Readonly<Record<number, string>> = {
@@ -24,6 +16,12 @@ export const tokenFailure = (status: number, message: string): DatabaseError =>
     message,
   );
 
+/** JSON drops members with these values, so a restriction would vanish before the node could refuse it. */
+function keepVisible(_: string, value: unknown): unknown {
+  if (value === undefined) return null;
+  return typeof value === "function" || typeof value === "symbol" ? {} : value;
+}
+
 /** See `Tokens`. The node validates the options. */
 export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, database?: string): Tokens {
   async function ask<T>(request: TokenRequest): Promise<T> {
@@ -35,12 +33,11 @@ export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, da
       throw fromCall(ask, error);
     }
   }
-  // JSON would drop `undefined`, and the node could not tell an unset variable from the wish for a token for all databases.
-  const databaseOf = (options: TokenOptions): string | null | undefined =>
-    options?.db ?? database ?? ("db" in Object(options) ? null : undefined);
   return {
-    create: (name: string, options: TokenOptions) =>
-      ask<TokenInfo & { secret: string }>({ type: "create", name, body: { ...options, db: databaseOf(options) } }),
+    async create(name, options) {
+      const bound = database === undefined ? { ...options } : { ...options, db: options?.db ?? database };
+      return ask({ type: "create", name, body: JSON.parse(JSON.stringify(bound, keepVisible)) });
+    },
     async *list({ db = database } = {}) {
       for (let after: string | null = ""; after !== null;) {
         const page: { tokens: TokenInfo[]; next: string | null } = await ask({ type: "list", db, after });

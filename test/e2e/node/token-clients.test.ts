@@ -117,7 +117,9 @@ test("the library and the shell create, list and use tokens that are limited to 
   const shell = shellAt(url);
   const create = '.tokens create ada query,execute tables={"My notes": ["read", "insert"]}';
   expect(shell(adminSecret, `${create} tables={}`)).toContain("usage: .tokens");
-  expect(shell(adminSecret, ".tokens create ada query tables=notes")).toContain("expected JSON");
+  expect(shell(adminSecret, `${create} db=acme db=zeta`)).toContain("usage: .tokens");
+  for (const value of ["notes", "null"])
+    expect(shell(adminSecret, `.tokens create ada query tables=${value}`)).toContain("expected JSON");
   const [ada = "", listed] = shell(adminSecret, `${create} db=acme`, ".tokens").split("\n");
   expect(listed).toContain(`query,execute tables=${JSON.stringify(tables)} db=acme`);
   const lines = [".tables", ".schema", 'INSERT INTO "My notes" VALUES(1)', 'SELECT sum(n) FROM "My notes"'];

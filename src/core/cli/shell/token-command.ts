@@ -1,5 +1,5 @@
 import { tokenPermissions } from "../../auth/mod.ts";
-import { parseJson } from "../../base/mod.ts";
+import { isJsonObject, parseJson } from "../../base/mod.ts";
 import type { TokenInfo } from "../../client/mod.ts";
 import type { ApiRequest } from "./api-client.ts";
 import type { Command } from "./command.ts";
@@ -31,8 +31,8 @@ function optionsOf(words: readonly string[]): object {
   const options: Record<string, unknown> = {};
   for (const word of words) {
     const [, name, value = ""] = /^(tables|db|expires|subject)=(.+)/s.exec(word) ?? [];
-    // A second `tables` would silently replace the first one's restrictions.
-    if (name === undefined || (name === "tables" && name in options)) throw new CommandError(usage);
+    // A repeated option would silently replace the first one's restriction.
+    if (name === undefined || name in options) throw new CommandError(usage);
     options[name] = name === "tables" ? tablesOf(value) : value;
   }
   return options;
@@ -40,7 +40,7 @@ function optionsOf(words: readonly string[]): object {
 
 function tablesOf(text: string): unknown {
   const parsed = parseJson(text);
-  if (parsed.ok) return parsed.value;
+  if (parsed.ok && isJsonObject(parsed.value)) return parsed.value;
   throw new CommandError(`expected JSON, as in tables={"readings":["insert"]}, found ${text}`);
 }
 
