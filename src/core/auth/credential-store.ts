@@ -112,11 +112,11 @@ export class CredentialStore {
   };
 
   /** A signed token names its database, so it would reach a new owner of that name. The cluster's own tokens end with their database. */
-  #unlessFormer(binding: Binding, { database, issuedByMs }: Identity): Decision | Promise<Decision> {
-    if (database === undefined || issuedByMs === undefined) return binding;
+  #unlessFormer(binding: Binding, { database, issuedAtMs }: Identity): Decision | Promise<Decision> {
+    if (database === undefined || issuedAtMs === undefined) return binding;
     return andThen(this.#databases.vacatedMs(database), (vacatedMs): Decision => {
       if (vacatedMs === "unavailable") return vacatedMs;
-      return vacatedMs !== null && issuedByMs < vacatedMs ? "former" : binding;
+      return vacatedMs !== null && issuedAtMs <= vacatedMs ? "former" : binding;
     });
   }
 

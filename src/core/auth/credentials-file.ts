@@ -35,7 +35,8 @@ const userFields = {
   username: string,
   password: string,
   perms: z._default(z.array(z.string(expected("a string")), expected("an array of strings")), []),
-  db: z.optional(z.string(expected("a string"))),
+  /** See `bindingRefusal`. */
+  db: z.optional(z.unknown()),
 };
 
 /** Each increment doubles the time of a check: about 0.1 s at cost 10, and several seconds at this limit. */
@@ -69,7 +70,7 @@ export function parseCredentials(text: string, takesWebTokens = false): Outcome<
     const refusal =
       name !== "" && names.has(name)
         ? `the name ${JSON.stringify(name)} is listed twice: merge the entries, or rename one`
-        : (keyRefusal(entry) ?? (takesWebTokens ? null : passwordRefusal(user.value)));
+        : (bindingRefusal(name, entry) ?? keyRefusal(entry) ?? (takesWebTokens ? null : passwordRefusal(user.value)));
     names.add(name);
     if (refusal === null) {
       users.set(name, user.value);
@@ -85,10 +86,18 @@ export function parseCredentials(text: string, takesWebTokens = false): Outcome<
 const unknownKeysOf = (entry: JsonObject): readonly string[] =>
   Object.keys(entry).filter((key) => !Object.hasOwn(userFields, key.toLowerCase()));
 
+/** Returns why an entry's `db` can't bind its user, or null. */
+function bindingRefusal(name: string, entry: JsonObject): string | null {
+  const database = Object.entries(entry).findLast(([key]) => key.toLowerCase() === "db")?.[1];
+  if (database === undefined) return null;
+  if (database === null) return '"db" is null: name a database, or leave "db" out for a user of all databases';
+  if (name === "*") return '"*" stands for all users, so it can\'t have a "db"';
+  const error = typeof database === "string" ? databaseNameError(database) : mismatch("a string", database);
+  return error === null ? null : `"db": ${error}`;
+}
+
 /** Returns why an entry's keys don't say what its author meant, or null. */
 function keyRefusal(entry: JsonObject): string | null {
-  if (Object.entries(entry).some(([key, value]) => key.toLowerCase() === "db" && value === null))
-    return '"db" is null: name a database, or leave "db" out for a user of all databases';
   for (const key of unknownKeysOf(entry)) {
     const meant = resembledKey(key, Object.keys(userFields));
     if (meant !== null) return `unknown key ${JSON.stringify(key)}: did you mean "${meant}"?`;
@@ -112,10 +121,7 @@ function parseUser(entry: unknown): Outcome<User> {
   const secret = parseSecret(password);
   if (!secret.ok) return secret;
   const user = { name, secret: secret.value, permissions: permissionsOf(permissions) };
-  if (database === undefined) return done(user);
-  if (name === "*") return failed('"*" stands for all users, so it can\'t have a "db"');
-  const error = databaseNameError(database);
-  return error === null ? done({ ...user, database }) : failed(`"db": ${error}`);
+  return done(typeof database === "string" ? { ...user, database } : user);
 }
 
 /** Returns warnings about the parts of a user's entry that have no effect. */

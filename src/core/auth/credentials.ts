@@ -10,7 +10,7 @@ import type { TokenRejection } from "./web-tokens.ts";
 /** An authenticated user. */
 export interface Identity
   extends Pick<User, "name" | "permissions" | "database">,
-    Pick<Claims, "namespaces" | "issuedByMs"> {
+    Pick<Claims, "namespaces" | "issuedAtMs"> {
   /** Present only for a token of the cluster that is limited to tables and actions. */
   readonly tableRules?: TableRules;
   /** True if such a token may name no database. Its rules keep it from their pages in the default database. */
@@ -66,7 +66,7 @@ export class Credentials {
   }
 
   /** Returns the identity that a token's claims describe. */
-  withClaims({ subject, mayWrite, database, namespaces, issuedByMs }: Claims): Identity | "nobody" {
+  withClaims({ subject, mayWrite, database, namespaces, issuedAtMs }: Claims): Identity | "nobody" {
     const user = subject === null ? tokenHolder : this.#byName.get(subject);
     if (user === undefined) return "nobody";
     // A token narrows what its user may do, and never widens it.
@@ -77,7 +77,7 @@ export class Credentials {
       permissions,
       ...(database && { database }),
       ...(namespaces && { namespaces }),
-      ...(issuedByMs !== undefined && { issuedByMs }),
+      ...(issuedAtMs !== undefined && { issuedAtMs }),
     };
   }
 

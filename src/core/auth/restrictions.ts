@@ -9,7 +9,7 @@ import { resembledKey } from "../base/mod.ts";
 const vocabulary = {
   tables: ["table", "tables"],
   database: ["db", "dbs", "database", "databases", "dbname", "namespace", "namespaces", "ns", "tenant", "tenants"],
-  permissions: ["perms", "readonly"],
+  permissions: ["perms", "permissions", "readonly"],
   lifetime: ["exp", "expires", "expiry", "expiration", "disabled"],
 } as const;
 

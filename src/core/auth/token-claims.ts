@@ -15,8 +15,8 @@ export interface Claims {
   /** The period of validity, in Unix seconds. */
   readonly from: number;
   readonly until: number;
-  /** The latest Unix time in ms at which the token may have been issued. Absent without the claim `iat`. */
-  readonly issuedByMs?: number;
+  /** The claim `iat` in Unix ms, which issuers usually round down to a second. */
+  readonly issuedAtMs?: number;
 }
 
 /** Restrictions to tables, and Turso's to groups of databases. Ignoring them would grant more than the issuer intended. */
@@ -53,9 +53,8 @@ export function readClaims(
   return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }), ...issueTime(iat) };
 }
 
-/** A whole second counts up to its end, so that a program can drop a database, create it again and issue a token at once. */
-const issueTime = (iat: unknown): Pick<Claims, "issuedByMs"> =>
-  typeof iat === "number" ? { issuedByMs: iat * 1000 + (Number.isInteger(iat) ? 999 : 0) } : {};
+const issueTime = (iat: unknown): Pick<Claims, "issuedAtMs"> =>
+  typeof iat === "number" ? { issuedAtMs: iat * 1000 } : {};
 
 /** A claim such as `tenant` or `expires_in` is only a remark if the token has that kind of restriction in a form that is `enforced`. */
 function hasUnsupportedClaim(claims: JsonObject, enforced: Partial<Record<Restriction, boolean>>): boolean {

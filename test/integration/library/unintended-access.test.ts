@@ -66,6 +66,17 @@ test("an unset db makes no token for all databases once there are named ones", a
   expect(await acme.tokens.create("own", { perms, db: undefined })).toMatchObject({ db: "acme" });
 });
 
+test.each([{ tables: { "*": ["read"], salaries: undefined } }, { db: () => "acme" }, { database: undefined }])(
+  "a token's options %o are refused, although JSON would drop a part of them",
+  async (options) => {
+    const { fetch } = await opened({ memory: true, clusterKey: keyFile });
+    const db = await opened({ url: "http://localhost:4001", auth: adminSecret, fetch });
+    const create = (more: object): Promise<unknown> => db.tokens.create("app", { perms: ["query"], ...more });
+    await expect(create(options)).rejects.toMatchObject({ code: "ARGS_INVALID" });
+    expect(await create({ tables: undefined, expires: undefined })).toMatchObject({ name: "app", expires: null });
+  },
+);
+
 test("a request that names a database in a way that selects none doesn't run in the default database", async () => {
   const db = await opened({ memory: true, clusterKey: keyFile, schema: "CREATE TABLE here AS SELECT 'default'" });
   const read = async (base: string, headers = {}, token = adminSecret): Promise<string> => {
@@ -92,17 +103,18 @@ test("a signed token doesn't reach a database that has taken the name of its own
   const authJwtKey = join(workspace(), "tokens.pem");
   writeFileSync(authJwtKey, issuer.publicKey);
   const db = await opened({ memory: true, clusterKey: keyFile, authJwtKey });
-  const read = async (name: string, ageSeconds: number): Promise<string> => {
-    const authorization = issuer.header({ db: name, iat: Math.floor(Date.now() / 1000) - ageSeconds });
-    return textOf(await db.fetch("/db/query?q=SELECT+1", { headers: { authorization } }));
-  };
+  const issue = (name: string): string => issuer.header({ db: name, iat: Math.floor(Date.now() / 1000) });
+  const read = async (authorization: string): Promise<string> =>
+    textOf(await db.fetch("/db/query?q=SELECT+1", { headers: { authorization } }));
   for (const name of ["acme", "zeta"]) await db.databases.create(name);
-  expect(await read("acme", 60)).toMatch(/^200 /);
+  const former = issue("acme");
+  const other = issue("zeta");
+  expect(await read(former)).toMatch(/^200 /);
   await db.databases.drop("acme");
   await db.databases.create("acme");
-  expect(await read("acme", 60)).toMatch(/^401 .*issue a new one/);
-  expect(await read("acme", 0)).toMatch(/^200 /);
-  expect(await read("zeta", 60)).toMatch(/^200 /);
+  expect(await read(former)).toMatch(/^401 .*issue a new one/);
+  expect(await read(issue("acme"))).toMatch(/^200 /);
+  expect(await read(other)).toMatch(/^200 /);
 });
 
 test("open refuses a file of users with a restriction that it can't enforce", async () => {

@@ -217,12 +217,3 @@ test("a user who is bound to a database stays restricted to it, even for permiss
   expect([decide("ada:2", "query"), decide("ada:1", "backup")]).toEqual(["deny", "deny"]);
   expect([decide("ada:1", "ready"), decide("bob:1", "query")]).toEqual(["allow", "allow"]);
 });
-
-test.each([
-  [{ username: "ada", db: "Acme" }, "1 to 64 characters"],
-  [{ username: "ada", db: "" }, "1 to 64 characters"],
-  [{ username: "ada", db: ["acme"] }, "expected a string"],
-  [{ username: "*", db: "acme" }, "stands for all users"],
-])("a credentials file with the invalid database binding %j is rejected", (user, text) => {
-  expect(parseCredentials(JSON.stringify([user]))).toEqual({ ok: false, error: expect.stringContaining(text) });
-});

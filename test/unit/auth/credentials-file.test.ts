@@ -35,7 +35,12 @@ describe("a credentials file", () => {
     [{ Namespace: "acme" }, 'with "db"'],
     [{ "db ": "acme" }, 'did you mean "db"'],
     [{ db: null }, '"db" is null'],
+    [{ db: "" }, "1 to 64 characters"],
+    [{ DB: "Acme Ltd" }, "1 to 64 characters"],
+    [{ db: ["acme"] }, "expected a string, found an array"],
+    [{ username: "*", db: "acme" }, "stands for all users"],
     [{ read_only: true }, 'in "perms"'],
+    [{ permissions: ["query"] }, 'in "perms"'],
     [{ expires: "2020-01-01" }, "can expire"],
     [{ password: undefined, pasword: "a" }, 'did you mean "password"'],
     [{ password: undefined }, '"ada" has no password'],
@@ -43,8 +48,8 @@ describe("a credentials file", () => {
     [{ password: null }, '"ada" has no password'],
   ])("a user with %j is refused, and the others are kept", (fields, reason) => {
     const ada = { username: "ada", password: "a", perms: ["query"], ...fields };
-    expect(parseCredentials(JSON.stringify([{ username: "*", perms: ["ready"] }, ada]))).toMatchObject({
-      value: { users: [plain("*", "", "ready")], refusals: [expect.stringContaining(reason)] },
+    expect(parseCredentials(JSON.stringify([{ username: "bob", password: "b" }, ada]))).toMatchObject({
+      value: { users: [plain("bob", "b")], refusals: [expect.stringContaining(reason)] },
     });
   });
 
