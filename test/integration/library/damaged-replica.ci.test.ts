@@ -205,7 +205,7 @@ test("a newer format is no damage", async () => {
   expect(existsSync(path("damaged"))).toBe(false);
 });
 
-variant("a contradicted guest catches up although its disk fills while it saves the old copy", async () => {
+variant("a contradicted guest keeps its copy until its disk has room to save it", async () => {
   const { fleet, hub, hubOptions, path } = await setUp("guest");
   const { files } = ports;
   const open = files.open.bind(files);
@@ -219,7 +219,11 @@ variant("a contradicted guest catches up although its disk fills while it saves 
   await till.execute("INSERT INTO t VALUES('lost')");
   await hub.close();
   await fleet.hub("image", hubOptions);
+  await expect
+    .poll(async () => (await till.copyStatus()).problem, { timeout: 30_000 })
+    .toMatch(/no room to save .* free space for 2 MB/);
+  expect(await rowsOf(till)).toContain("lost");
+  disk.mockRestore();
   await shows(till, "old");
-  expect(fleet.lines.join()).toContain("no room to keep");
-  expect(existsSync(path("replaced.sqlite"))).toBe(false);
+  expect(readFileSync(path("replaced.sqlite")).includes("lost")).toBe(true);
 });

@@ -93,7 +93,9 @@ export class CopyKeeper {
     this.#host = host;
     this.#options = options;
     cluster.watch(() => {
-      if (cluster.leader !== null) this.problem = null;
+      if (cluster.leader === null) return;
+      this.problem = null;
+      this.#replacement.problem = null;
     });
     this.age = new CopyAge({ node, cluster, saveMark: options.saveMark }, options.ports);
     this.#historyCheck = new HistoryCheck(host, this, options.log);
@@ -103,10 +105,10 @@ export class CopyKeeper {
   // What others may know
 
   get status(): CopyStatus {
-    const { age } = this;
-    const { misfit } = this;
+    const { age, misfit } = this;
     const isNamed = misfit !== null && this.problem?.includes(misfit) === true;
-    const problems = [isNamed ? null : misfit, this.#damageProblem, this.problem, this.#host.disk.problem];
+    const unsaved = this.#replacement.problem;
+    const problems = [isNamed ? null : misfit, this.#damageProblem, this.problem, unsaved, this.#host.disk.problem];
     const problem = problems.filter((one) => one !== null).join("; ") || null;
     return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
   }

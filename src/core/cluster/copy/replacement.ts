@@ -24,7 +24,13 @@ const checkpointPollMs = 20;
 const checkpointMsMax = 5_000;
 export const notOpen = "this node is not open";
 
+const noRoomProblem = (databaseBytes: number, dir: string): string =>
+  "the disk has no room to save this node's database, which may have writes that its leader has lost, so it is not replaced: " +
+  `free space for ${Math.ceil(databaseBytes / 1e6)} MB, or stop the node, save its copy elsewhere with quolite check -salvage FILE ${dir}, and delete that directory`;
+
 export class Replacement {
+  /** Why the last attempt could not save the old database, or null. */
+  problem: string | null = null;
   readonly #host: CopyHost;
   readonly #options: ReplacementOptions;
   #staged: (error: string | null) => void = () => undefined;
@@ -64,8 +70,9 @@ export class Replacement {
   async switchTo({ shape, image: { file } }: FetchedSnapshot): Promise<string | null> {
     const host = this.#host;
     const own = host.store.history.shape;
-    let error = own.pageCount === 0 || own.checksum === shape.checksum ? null : await this.#keepOldCopy();
+    this.problem = own.pageCount === 0 || own.checksum === shape.checksum ? null : await this.#keepOldCopy();
     if (!host.isOpen) return notOpen;
+    let error = this.problem;
     error ??= await new Promise<string | null>((resolve) => {
       this.#staged = resolve;
       host.toBackground({ type: "stage-replacement", snapshot: shape, file });
@@ -75,20 +82,21 @@ export class Replacement {
     return error;
   }
 
-  /** Resolves with the reason for a failure. A lack of space is none, because the node could then never catch up. */
+  /** Resolves with the reason for a failure. */
   async #keepOldCopy(): Promise<string | null> {
     const { ports, config, log } = this.#options;
     const { snapshots, roomBytes, databaseBytes } = this.#host;
-    let notice = "the disk has no room to keep the database that this node replaces";
+    if (roomBytes < databaseBytes) return noRoomProblem(databaseBytes, config.dataDir);
     try {
-      if (roomBytes >= databaseBytes) {
-        const path = await saveDatabase(snapshots, ports.files, config.dataDir, "replacement");
-        notice = `the database that this node replaces is saved as ${path}: check it for missing writes, then delete it`;
-      }
+      const path = await saveDatabase(snapshots, ports.files, config.dataDir, "replacement");
+      log.log(
+        "store",
+        `the database that this node replaces is saved as ${path}: check it for missing writes, then delete it`,
+      );
+      return null;
     } catch (error) {
-      if (!isDiskFull(error)) return `failed to save this node's database: ${messageOf(error)}`;
+      if (isDiskFull(error)) return noRoomProblem(databaseBytes, config.dataDir);
+      return `failed to save this node's database: ${messageOf(error)}`;
     }
-    log.log("store", notice);
-    return null;
   }
 }
