@@ -13,6 +13,7 @@ import {
   contentOf,
   foldCase,
   hasAutoincrement,
+  innerEndings,
   isBuiltIn,
   isDerived,
   moduleOf,
@@ -86,8 +87,8 @@ function unreadable(name: string, { code, message }: SqlError): BrokenDump {
 
 /**
  * Produces a SQL dump of one snapshot of a connection's database, in chunks. The dump recreates virtual tables and
- * fills them with INSERT, omitting their shadow tables, which only a load may write to. If their rows can't be read, it
- * has the shadow tables instead. SQLite's own tables come last, because creating the other tables creates them. The dump
+ * fills them with INSERT, omitting their shadow tables, which only a load may write to. If their rows can't be read or
+ * would build another index, it has the shadow tables instead. SQLite's own tables come last, because creating the other tables creates them. The dump
  * fails rather than leave out anything that was asked for.
  */
 export class SqlDump {
@@ -211,7 +212,8 @@ export class SqlDump {
   }
 
   *#writeTable({ name, sql, kind }: Table, rowIds: RowIdWriting): Writing {
-    if (kind === "extension" || (kind === "virtual" && !this.#hasReadableRows(name, sql)))
+    if (kind === "extension") return this.#writeOpaqueTable(name, sql);
+    if (kind === "virtual" && !(this.#hasReadableRows(name, sql) && (yield* this.#indexesItsRows(name, sql))))
       return this.#writeOpaqueTable(name, sql);
     const table = quotedName(name);
     const columns = textRows(this.#connection, `PRAGMA main.table_xinfo(${table})`);
@@ -245,6 +247,28 @@ export class SqlDump {
       if (!read.ok && (read.error.code & 0xff) !== generalError) throw unreadable(name, read.error);
       return read.ok;
     });
+  }
+
+  /** An FTS5 table shows all rows of its external content, whichever of them it has indexed. Only its table of sizes tells which those are. */
+  *#indexesItsRows(name: string, sql: string): Generator<undefined, boolean> {
+    if (contentOf(sql) === null) return true;
+    if (!innerEndings(sql)?.includes("docsize")) return false;
+    const sizes = quotedName(`${name}_docsize`);
+    const indexedCount = Number(this.#connection.firstColumn(`SELECT count(*) FROM ${sizes}`)[0]);
+    const select = must(
+      this.#prepare(`SELECT EXISTS(SELECT 1 FROM ${sizes} WHERE id = shown.rowid) FROM ${quotedName(name)} AS shown`),
+    );
+    try {
+      let count = 0;
+      for (let step = select.step(); step !== "done"; step = select.step()) {
+        if (step !== "row") throw unreadable(name, step);
+        if (select.columnNumber(0) === 0 || ++count > indexedCount) return false;
+        if (this.#output.length >= this.#bytesMax) yield;
+      }
+      return count === indexedCount;
+    } finally {
+      select.release();
+    }
   }
 
   /** Returns a name for a table's row ID, unless it has none, has an INTEGER PRIMARY KEY, or has columns with all such names. */

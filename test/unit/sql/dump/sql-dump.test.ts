@@ -234,6 +234,21 @@ describe("loading an SQL dump reproduces the database", () => {
     expectSame(source, "SELECT rowid FROM f('tea')");
   });
 
+  test.each([
+    ["has lost its rows", "", "DELETE FROM docs"],
+    ["has rows that were left out of the index", "", "INSERT INTO docs VALUES('secret tea')"],
+    ["has other rows", "", "UPDATE docs SET rowid = 2"],
+    ["can't be compared with the index", ", columnsize=0", "DELETE FROM docs"],
+  ])("an SQL dump preserves the index of an FTS5 table whose external content %s", (_, options, change) => {
+    const source = database(
+      "CREATE TABLE docs AS SELECT 'tea' AS body",
+      `CREATE VIRTUAL TABLE f USING fts5(body, content=docs${options})`,
+      "INSERT INTO f(f) VALUES('rebuild')",
+      change,
+    );
+    expectSame(source, "SELECT rowid FROM f('tea')");
+  });
+
   test("an SQL dump preserves R-Tree tables", () => {
     expectSame(
       database(
