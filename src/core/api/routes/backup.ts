@@ -127,12 +127,24 @@ async function withText(response: ApiResponse): Promise<readonly [response: ApiR
 
 /** rqlite answers a failed load with 200, so that a script would go on as if the data were restored. The body is the same as rqlite's. */
 function loadStatus({ status, headers, hasFailed }: ApiResponse, text: string): ApiResponse["status"] {
-  if (hasFailed === true) return kindOf({ code: headers[protocolTexts.codeHeader] ?? "FAILED" }).status;
+  // A dump that is cut off between two statements fails as a whole, but through no fault of the node.
+  if (hasFailed === true && !text.includes(protocolTexts.uncommitted))
+    return kindOf({ code: headers[protocolTexts.codeHeader] ?? "FAILED" }).status;
   return status === 200 && text.includes('"error":') ? 400 : status;
 }
 
 async function loadSql(c: ApiContext, sql: Uint8Array<ArrayBuffer>): Promise<Response> {
   const { config } = c.var;
+  // A crash can leave a file with blocks of zeros. A single NUL at the end is only the terminator of a C string.
+  const nulAt = sql.subarray(0, -1).indexOf(0);
+  if (nulAt >= 0)
+    return send(
+      c,
+      textError(
+        400,
+        `nothing was loaded: the SQL text has a NUL at byte ${nulAt}, after which SQLite would ignore it. Check that the file is intact, and in UTF-8`,
+      ),
+    );
   // rqlite sends this JSON as text.
   c.header("Content-Type", contentTypes.text);
   const isChecked = needsCheck(sql);

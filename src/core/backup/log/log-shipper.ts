@@ -1,4 +1,4 @@
-import { goDuration, goTime } from "../../base/mod.ts";
+import { goDuration, goTime, protocolTexts } from "../../base/mod.ts";
 import { type Clock, delay, type Logger, type Timers, unlessAborted, withTimeLimit } from "../../ports/mod.ts";
 import type { CommittedEntry, PlainObject } from "../../service/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
@@ -162,7 +162,7 @@ export class LogShipper {
   get writeRefusal(): string | null {
     if (!this.#takeover.refusesWrites) return null;
     const cause = this.#report.fault ?? "it is still taking that over";
-    return `this node accepts no writes, because it can't upload them to ${this.#replica.name}: ${cause}`;
+    return `${protocolTexts.noWrites}, because it can't upload them to ${this.#replica.name}: ${cause}`;
   }
 
   /** Call this before a client's write is refused. It hastens the takeover, and resolves like `settled`. */

@@ -5,6 +5,7 @@ export const answerLost = "its answer is lost";
 export const answerTooLong = "this request was carried out, but its answer is lost: it was too long to be kept";
 export const noSuchDatabase = "no such database";
 export const noSuchLease = "no such lease";
+export const noWrites = "this node accepts no writes";
 export const noSuchToken = "no such token";
 export const notDumped = "can't dump the table";
 export const tooManyLeases = "too many leases";
@@ -24,6 +25,7 @@ export const disconnected = "its client has disconnected";
 export const tokenEnded = "its token is no longer valid";
 export const leftOpen =
   "a transaction that stays open must begin with a BEGIN or SAVEPOINT of its own: it was rolled back";
+export const uncommitted = "transaction left open at the end of the request";
 
 /** The response header with an error's code, for which rqlite's bodies have no place. */
 export const codeHeader = "X-Quolite-Error";

@@ -43,7 +43,10 @@ test("db=(default) is refused wherever it would reach other databases, or be ign
 test.each([
   ["CREATE TABLE a(error); INSERT INTO a VALUES('\"error\":') RETURNING error", /^200 /],
   ["BEGIN; DELETE FROM own; CREATE TABLE own(a); COMMIT;", /^400 {"results":\[{"error":"table own already exists"}]}$/],
-  ["BEGIN; DELETE FROM own;", /^500 .*"error":"transaction left open/],
+  ["BEGIN; DELETE FROM own;", /^400 .*"error":"transaction left open/],
+  ["DELETE FROM own;\0\0\0\0INSERT INTO own VALUES(1);", /^400 .*NUL at byte 16/],
+  ["\0\0\0\0", /^400 .*NUL at byte 0/],
+  ["SELECT 1;\0", /^200 /],
   ["BEGIN; DELETE FROM own; INSERT INTO own VALUES('cut o", /^400 .*"error":/],
   ["BEGIN; DELETE FROM own;\nROLLBACK; -- due to errors\n", /^400 .*nothing was loaded/],
 ])("the status tells whether the load of %j has failed", async (body, answer) => {
