@@ -18,6 +18,9 @@ const historyBytesMax = 1024 * 1024;
 /** How long an unreachable store may delay the creation of a cluster. */
 const startCheckMsMax = 5_000;
 
+/** Resolves to the reason why a node must not create its cluster, or to null. */
+type StartCheck = (signal: AbortSignal) => Promise<string | null>;
+
 /** Backups by `-auto-backup`. Their code is loaded only with that flag. */
 class AutoBackup {
   readonly #ports: RuntimePorts;
@@ -201,19 +204,27 @@ export class Backups {
   /** Returns why this node must not create the cluster with this ID, or null. Call it after `prepare`. */
   async foundingRefusal(clusterId: string, stopping: AbortSignal): Promise<string | null> {
     if (!this.#writesBackups) return null;
-    const ask = (question: string, check: (signal: AbortSignal) => Promise<string | null>): Promise<string | null> =>
+    const { isPermanent } = await import("../backup/objects/mod.ts");
+    const ask = (flag: string, question: string, check: StartCheck): Promise<string | null> =>
       withTimeLimit(this.#ports.timers, startCheckMsMax, (limit) => {
         const signal = AbortSignal.any([stopping, limit]);
         return unlessAborted(signal, check(signal));
       }).catch((error: unknown) => {
+        if (isPermanent(error))
+          return `the store of ${flag} can't be used, so a new cluster would have no backup: ${messageOf(error)}. Correct the destination, its credentials or its permissions`;
         // Each upload is checked too, so the backup is safe anyway.
-        this.#log.log("quolite", `starting without knowing whether ${question}: ${messageOf(error)}`);
+        this.#log.log(
+          "quolite",
+          `starting without knowing whether the store of ${flag} ${question}: ${messageOf(error)}`,
+        );
         return null;
       });
     const [unsuitable, replicated, scheduled] = await Promise.all([
-      ask("the store of -replicate is suitable", (signal) => this.#shipping.checkStore(signal)),
-      ask("-replicate finds a backup", (signal) => this.#shipping.checkStart(clusterId, this.#restore, signal)),
-      ask("-auto-backup finds a backup", (signal) => this.#scheduled.checkStart(clusterId, this.#origin, signal)),
+      ask("-replicate", "is suitable", (signal) => this.#shipping.checkStore(signal)),
+      ask("-replicate", "holds a backup", (signal) => this.#shipping.checkStart(clusterId, this.#restore, signal)),
+      ask("-auto-backup", "is suitable or holds a backup", (signal) =>
+        this.#scheduled.checkStart(clusterId, this.#origin, signal),
+      ),
     ]);
     return unsuitable ?? replicated ?? scheduled;
   }

@@ -33,7 +33,8 @@ async function distantService(stored?: Uint8Array) {
   const uploads: number[] = [];
   const server = createServer(async (request, response) => {
     if (request.method === "PUT" || request.method === "POST") {
-      uploads.push((await buffer(request).catch(() => [])).length);
+      const { length } = await buffer(request).catch(() => []);
+      if (!request.url?.endsWith("/quolite-backup-probe")) uploads.push(length);
       response.writeHead(200, { etag: '"1"' }).end();
     } else response.writeHead(stored ? 200 : 404, { etag: '"1"', "content-length": stored?.length ?? 0 }).end(stored);
   });

@@ -49,6 +49,13 @@ test("a database that has lost its disk opens only with restoreFrom, and then co
   await expect.poll(vars, patient).toMatch(/"num_uploads_ok": ?[1-9]/);
 });
 
+test("a new database doesn't open with a replica that can never be written", async () => {
+  const { root, start } = await backedUp();
+  writeFileSync(join(root, "file"), "");
+  const replicate = pathToFileURL(join(root, "file", "replica")).href;
+  await expect(start({ replicate })).rejects.toThrow(/the store of replicate can't be used.*Correct/);
+});
+
 test("a successor opens with its schema while the owner runs, and writes once that has closed", async () => {
   const { url, start, first } = await backedUp();
   const next = await start({ restoreFrom: url });

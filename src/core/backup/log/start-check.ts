@@ -47,9 +47,9 @@ export const earlierRollback = (
 export const repeatedRollbackText = ({ point, replacedTxid }: Rollback): string =>
   `has already been rolled back to ${point}, and doing so again would discard all writes since. To keep them, remove -restore-at. To discard them, pass the TXID with which that rollback began, ${txidText(txid(replacedTxid + 1))}, or another one from quolite restore -list`;
 
-/** Returns why no cluster may be created with this store, or null. The shipper probes again, and logs the store's errors and warnings. */
+/** Returns why no cluster may be created with this store, or null. Rejects if the store fails. The shipper probes again, and logs the warnings. */
 export async function checkStore(replica: BackupReplica, signal: AbortSignal): Promise<string | null> {
-  const fault = await replica.probe(signal, () => undefined).catch(() => null);
+  const fault = await replica.probe(signal, () => undefined);
   return fault && `nothing can be replicated to ${replica.name}: ${fault}`;
 }
 

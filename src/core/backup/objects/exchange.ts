@@ -1,5 +1,7 @@
+import { isError } from "../../base/mod.ts";
 import {
   delay,
+  FileError,
   HttpClientError,
   type HttpClientRequest,
   type LinkHistory,
@@ -158,6 +160,22 @@ export const isTransient = (error: unknown): boolean =>
   error instanceof TransientError ||
   (error instanceof HttpClientError && passing.includes(error.code)) ||
   (error instanceof SftpError && error.code === "disconnected");
+
+/** The statuses by which a store, or a gateway in front of it, says that it will never serve this kind of request to this client. */
+const denials: readonly number[] = [401, 403, 404, 405, 501];
+/** The statuses for a wrong endpoint, and for a wrong setting such as a key for encryption that doesn't exist. */
+const misconfigurations: readonly number[] = [301, 400];
+const unusablePaths: readonly string[] = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EEXIST", "ELOOP", "ENAMETOOLONG"];
+
+export const isDenial = (error: unknown): boolean => error instanceof StoreRefusal && denials.includes(error.status);
+
+/** Returns whether a store has answered that this configuration can't work. A store that is unreachable, busy or full may still recover. */
+export function isPermanent(error: unknown): boolean {
+  if (error instanceof StoreRefusal) return isDenial(error) || misconfigurations.includes(error.status);
+  if (error instanceof FileError) return unusablePaths.includes(error.code);
+  if (error instanceof SftpError) return error.code === "untrusted" || /permission denied/i.test(error.message);
+  return isError(error) && isPermanent(error.cause);
+}
 
 /** Returns a random time between half of `timeMs` and all of it. */
 function jittered({ entropy }: StorePorts, timeMs: number): number {

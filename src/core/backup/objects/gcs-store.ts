@@ -76,12 +76,7 @@ export class GcsStore implements ObjectStore {
   }
 
   async put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists"> {
-    const { kmsKeyName = "" } = this.#options;
-    const query = {
-      ...(options.ifAbsent === true && { ifGenerationMatch: "0" }),
-      ...(kmsKeyName !== "" && { kmsKeyName }),
-    };
-    const upload = { description: { name: key, metadata: metadataOf(options) }, query };
+    const upload = this.#uploadOf(key, options);
     const parts = new PartReader(body);
     try {
       const first = await parts.next();
@@ -94,6 +89,20 @@ export class GcsStore implements ObjectStore {
     } finally {
       parts.cancel();
     }
+  }
+
+  /** The permission is checked when a resumable upload begins. A store without them can't tell. */
+  async checkUpload(key: string, signal: AbortSignal): Promise<void> {
+    await this.#beginParts(this.#uploadOf(key, {}), signal, [501]);
+  }
+
+  #uploadOf(key: string, options: PutOptions): Upload {
+    const { kmsKeyName = "" } = this.#options;
+    const query = {
+      ...(options.ifAbsent === true && { ifGenerationMatch: "0" }),
+      ...(kmsKeyName !== "" && { kmsKeyName }),
+    };
+    return { description: { name: key, metadata: metadataOf(options) }, query };
   }
 
   async #putWhole({ description, query }: Upload, bytes: Uint8Array, signal: AbortSignal): Promise<Sent> {
@@ -111,19 +120,28 @@ export class GcsStore implements ObjectStore {
     return { response: await this.#send(call, signal, [412]), sizeBytes: bytes.length, crc32c };
   }
 
-  /** Sends a stream as a resumable upload. The store cleans up unfinished uploads itself. */
-  async #putParts({ description, query }: Upload, first: Part, parts: PartReader, signal: AbortSignal): Promise<Sent> {
+  /** Begins a resumable upload. The store cleans up unfinished ones itself. */
+  #beginParts(
+    { description, query }: Upload,
+    signal: AbortSignal,
+    expected: readonly number[],
+  ): Promise<StoreResponse> {
     const call = {
       method: "POST",
       url: this.#url("/upload", null, { uploadType: "resumable", ...query }),
       headers: { "content-type": "application/json" },
       body: encoder.encode(JSON.stringify(description)),
     };
-    const begun = await this.#send(call, signal, [412]);
+    return this.#send(call, signal, expected);
+  }
+
+  /** Sends a stream as a resumable upload. */
+  async #putParts(upload: Upload, first: Part, parts: PartReader, signal: AbortSignal): Promise<Sent> {
+    const begun = await this.#beginParts(upload, signal, [412]);
     const checksum = new Crc32c();
     if (begun.status === 412) return { response: begun, sizeBytes: 0, crc32c: checksum.text };
     const url = begun.headers.get("location");
-    if (url === undefined) throw foreignResponse(`the address for the upload of ${description.name}`);
+    if (url === undefined) throw foreignResponse(`the address for the upload of ${upload.description.name}`);
     let response: StoreResponse | null = null;
     let sizeBytes = 0;
     for (let part = first; ; part = await parts.next()) {
@@ -249,7 +267,7 @@ export class GcsStore implements ObjectStore {
     const { bucket, credentials } = this.#options;
     for (let tokens = 1; ; tokens++) {
       const token = await credentials.current(signal).catch((error: unknown) => {
-        throw new Error(`no credentials for ${bucket}: ${messageOf(error)}`);
+        throw new Error(`no credentials for ${bucket}: ${messageOf(error)}`, { cause: error });
       });
       const authorized = { ...request, link: this.#link, headers: { ...headers, authorization: `Bearer ${token}` } };
       const response = await exchange(this.#ports, authorized, signal, streams);

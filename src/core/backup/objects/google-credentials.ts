@@ -1,6 +1,6 @@
 import { done, failed, messageOf, type Outcome, parseJson } from "../../base/mod.ts";
 import { queryOf } from "./aws-signature.ts";
-import { busyError, exchange, type StoreRequest, withRetries } from "./exchange.ts";
+import { busyError, exchange, StoreRefusal, type StoreRequest, withRetries } from "./exchange.ts";
 import type { StorePorts } from "./object-store.ts";
 
 /** The fields that we use from a service account's key file. */
@@ -56,8 +56,8 @@ export class GoogleCredentials {
     const attempt = async (): Promise<ReadonlyMap<string, unknown>> =>
       this.#ask(account === null ? this.#metadataRequest() : await this.#accountRequest(account), signal);
     const members = await withRetries(this.#ports, signal, attempt, account === null).catch((error: unknown) => {
-      const reason = messageOf(error);
-      throw new Error(account === null ? `no key file is given, and this machine has no account (${reason})` : reason);
+      if (account !== null) throw error;
+      throw new Error(`no key file is given, and this machine has no account (${messageOf(error)})`);
     });
     const text = String(members.get("access_token"));
     this.#token = { text, expiresMs: nowMs + Number(members.get("expires_in")) * 1000 };
@@ -93,7 +93,7 @@ export class GoogleCredentials {
     if (response.status === 200 && members.has("access_token")) return members;
     const reason = members.get("error_description") ?? members.get("error") ?? "no token";
     const fault = `Google's token service: ${reason} (status ${response.status})`;
-    throw busyError(response, fault) ?? new Error(fault);
+    throw busyError(response, fault) ?? new StoreRefusal(fault, response.status);
   }
 }
 

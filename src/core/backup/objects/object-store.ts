@@ -57,6 +57,8 @@ export interface ObjectStore {
   put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists">;
   /** Tests conditional writes on a scratch object. Present only for protocols that have many implementations. */
   conditionError?(key: string, signal: AbortSignal): Promise<ConditionError | null>;
+  /** Rejects if the credentials don't allow an upload to this key. Stores nothing. Present only where permissions can depend on the key. */
+  checkUpload?(key: string, signal: AbortSignal): Promise<void>;
   /** Resolves to null if there is no such object. Interrupted downloads are resumed. */
   get(key: string, range: ByteRange | null, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null>;
   head(key: string, signal: AbortSignal): Promise<ObjectHead | null>;

@@ -132,6 +132,10 @@ export class S3Store implements ObjectStore {
     }
   }
 
+  checkUpload(key: string, signal: AbortSignal): Promise<void> {
+    return this.#uploader.check(key, { ...this.#options.objectHeaders }, signal);
+  }
+
   get(key: string, range: ByteRange | null, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null> {
     const open = async (part: ByteRange | null, version: string | null): Promise<Opened | null> => {
       const headers = {

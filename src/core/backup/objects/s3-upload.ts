@@ -91,6 +91,13 @@ export class S3Uploader {
     }
   }
 
+  /** Begins a multipart upload, which needs the same permission as any other, and abandons it. A store without them can't tell. */
+  async check(key: string, headers: Headers, signal: AbortSignal): Promise<void> {
+    const begun = await this.#bucket.send({ method: "POST", key, query: { uploads: "" }, headers }, signal, [501]);
+    const uploadId = xmlText(begun.text, "UploadId");
+    if (uploadId !== null) await this.#abandon(key, uploadId);
+  }
+
   async #attempt(upload: S3Upload, sendsChecksums: boolean, signal: AbortSignal): Promise<UploadOutcome> {
     const { key, first, next } = upload;
     if (next === null) {

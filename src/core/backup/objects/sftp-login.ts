@@ -1,5 +1,5 @@
 import { homeOf } from "../../base/mod.ts";
-import { type Files, type ReceivedHostKey, readText, type SftpLogin } from "../../ports/mod.ts";
+import { type Files, type ReceivedHostKey, readText, SftpError, type SftpLogin } from "../../ports/mod.ts";
 
 /** A server's public key, as listed in a `known_hosts` file. */
 interface HostKey {
@@ -92,7 +92,10 @@ export async function sftpLogin(account: SftpAccount, { os, files, env }: SftpEn
   if (keyPath !== null) keys.push(readGivenKey(files, keyPath));
   const agent = takesAll ? env("SSH_AUTH_SOCK") || null : null;
   if (password === null && keys.length === 0 && agent === null)
-    throw new Error(`no way to log in on ${host}: no password, no key without a passphrase in ${dir}, and no agent`);
+    throw new SftpError(
+      "untrusted",
+      `no way to log in on ${host}: no password, no key without a passphrase in ${dir}, and no agent`,
+    );
   const name = knownName(host, port);
   // Any user of Windows could create /etc.
   const shared = os === "windows" ? [] : ["/etc/ssh/ssh_known_hosts"];
@@ -112,8 +115,8 @@ export async function sftpLogin(account: SftpAccount, { os, files, env }: SftpEn
 
 function readGivenKey(files: SftpEnvironment["files"], path: string): string {
   const text = readText(files, path);
-  if (text === null) throw new Error(`open ${path}: no such file or directory`);
-  if (isEncrypted(text)) throw new Error(`the key ${path} has a passphrase: add it to an agent`);
+  if (text === null) throw new SftpError("untrusted", `open ${path}: no such file or directory`);
+  if (isEncrypted(text)) throw new SftpError("untrusted", `the key ${path} has a passphrase: add it to an agent`);
   return text;
 }
 

@@ -8,6 +8,8 @@ const orderFile = "quolite-backup-order";
 export const idFile = "METADATA.json";
 /** Is written and removed to find out whether a directory is writable. */
 export const probeFile = ".touch";
+/** Serves the same purpose in a bucket. */
+export const probeObject = "quolite-backup-probe";
 
 /** Splits a key after its last slash. */
 function split(key: string): readonly [dir: string, name: string] {
@@ -15,12 +17,14 @@ function split(key: string): readonly [dir: string, name: string] {
   return [key.slice(0, nameAt), key.slice(nameAt)];
 }
 
+export const keyBeside = ({ key }: BackupPlace, name: string): string => `${split(key)[0]}${name}`;
+
 /** Whether a backup would collide with a file that quolite or rqlite keeps beside it. Some file systems ignore case. */
 export function hasReservedName({ key, id }: BackupPlace): boolean {
   const name = split(key)[1].toLowerCase();
   const inDirectories = [idFile, `${idFile}.tmp`, probeFile].map((own) => own.toLowerCase());
   return (
-    /^quolite-(?:backup-order$|backup-ancestors|about-)/.test(name) ||
+    /^quolite-(?:backup-order$|backup-probe$|backup-ancestors|about-)/.test(name) ||
     (id.type === "file" && (inDirectories.includes(name) || isScratch(name)))
   );
 }
@@ -55,7 +59,7 @@ export async function recordNewest(
   const ordered = [...keys.filter((key) => key !== newest), newest];
   if (ordered.every((key, at) => key === apparent[at])) return ordered;
   const text = [...foreign, ...ordered].map((key) => `${split(key)[1]}\n`).join("");
-  await place.store.put(`${split(newest)[0]}${orderFile}`, new TextEncoder().encode(text), {}, signal);
+  await place.store.put(keyBeside(place, orderFile), new TextEncoder().encode(text), {}, signal);
   return ordered;
 }
 

@@ -6,8 +6,10 @@
  * record them in a file beside the backups. That file also links clusters that ended before they had uploaded anything.
  */
 import { isJsonObject, parseJson } from "../../base/mod.ts";
+import { isDenial } from "../objects/mod.ts";
+import { keyBeside } from "./backup-names.ts";
 import type { BackupPlace } from "./place.ts";
-import { isDenial, type StoredState, seriesName } from "./stored-backups.ts";
+import { type StoredState, seriesName } from "./stored-backups.ts";
 
 /** What a restore has found out about the cluster that wrote its source. The ID is null if the source has none. */
 export type Origin =
@@ -30,11 +32,9 @@ const recordsMax = 50;
 /** An ancestor counts as stopped after this many intervals without an upload. */
 const silentIntervalsMin = 3;
 
-const recordsKey = ({ key }: BackupPlace): string => `${key.slice(0, key.lastIndexOf("/") + 1)}${recordsFile}`;
-
 /** Credentials may be limited to the backups themselves, in which case nothing is recorded. */
 export async function readRecords(place: BackupPlace, signal: AbortSignal): Promise<Records> {
-  const body = await place.store.get(recordsKey(place), null, signal).catch(nullIfDenied);
+  const body = await place.store.get(keyBeside(place, recordsFile), null, signal).catch(nullIfDenied);
   const parsed = parseJson(await new Response(body).text());
   const records = new Map<string, Ancestry>();
   for (const one of parsed.ok && Array.isArray(parsed.value) ? parsed.value : [])
@@ -59,10 +59,10 @@ export async function addRecord(
     ancestors: clusterIds,
   }));
   const body = new TextEncoder().encode(`${JSON.stringify(list)}\n`);
-  await place.store.put(recordsKey(place), body, {}, signal).catch(nullIfDenied);
+  await place.store.put(keyBeside(place, recordsFile), body, {}, signal).catch(nullIfDenied);
 }
 
-function nullIfDenied(error: unknown): null {
+export function nullIfDenied(error: unknown): null {
   if (isDenial(error)) return null;
   throw error;
 }

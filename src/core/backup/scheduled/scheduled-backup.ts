@@ -4,6 +4,7 @@ import type { Metrics } from "../../metrics/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { BackupReply, PlainObject, Service, Snapshots } from "../../service/mod.ts";
 import { needsReencryption, type Recipients } from "../age/mod.ts";
+import { isDenial } from "../objects/mod.ts";
 import { observed } from "./body-streams.ts";
 import {
   type Ancestry,
@@ -15,7 +16,7 @@ import {
   withAncestors,
 } from "./descent.ts";
 import type { BackupPlan } from "./plans.ts";
-import { type BackedUpState, isDenial, type NewestBackup, StoredBackups, type StoredState } from "./stored-backups.ts";
+import { type BackedUpState, type NewestBackup, StoredBackups, type StoredState } from "./stored-backups.ts";
 
 export interface BackedUpNode {
   readonly service: Pick<Service, "backup">;

@@ -1,4 +1,4 @@
-import { isError, isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
+import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
 import type { ObjectBody, ObjectHead } from "../objects/mod.ts";
 import { idFile, recordNewest, timeInKey, timestampedKey, timestampedKeys, timestampPrefix } from "./backup-names.ts";
 import type { BackupPlace } from "./place.ts";
@@ -25,12 +25,6 @@ export interface NewestBackup extends StoredState {
   /** False if it is not what a restore with this configuration gets, because it was deleted or `timestamp` has changed since. */
   readonly isCurrent: boolean;
 }
-
-/** The statuses by which a store, or a gateway in front of it, says that it will never serve this kind of request to this client. */
-const denials: readonly unknown[] = [401, 403, 404, 405, 501];
-
-export const isDenial = (error: unknown): boolean =>
-  isError(error) && error.name === "StoreRefusal" && "status" in error && denials.includes(error.status);
 
 /** Returns a name that all backups of one configuration share, with or without a timestamp. */
 export const seriesName = ({ name }: Pick<BackupPlace, "name">): string =>
@@ -78,9 +72,18 @@ export class StoredBackups {
     const name = nameIn(about);
     const isIntact = ((await store.head(name, signal))?.sizeBytes ?? 0) > 0;
     if (isIntact) this.#knownKey = name;
-    else if ((await this.#lastIntact(true, signal)) === null && (await this.#lastIntact(false, signal)) === null)
-      return null;
+    else if (!(await this.#hasAny(signal))) return null;
     return { ...state, isCurrent: isIntact && (name !== key) === this.#isTimestamped };
+  }
+
+  /** Whether a directory has a backup without the description that both quolite and rqlite write, so that it may be any cluster's. */
+  async hasUndescribed(signal: AbortSignal): Promise<boolean> {
+    if (this.#place.id.type !== "file") return false;
+    return !this.#isAboutOurs(await this.#about(signal)) && this.#hasAny(signal);
+  }
+
+  async #hasAny(signal: AbortSignal): Promise<boolean> {
+    return ((await this.#lastIntact(true, signal)) ?? (await this.#lastIntact(false, signal))) !== null;
   }
 
   /** Finds the newest backup that is not empty among those with, or without, a timestamp. */

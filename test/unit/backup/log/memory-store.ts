@@ -44,6 +44,10 @@ export class MemoryStore implements ObjectStore {
     });
   }
 
+  checkUpload(key: string): Promise<void> {
+    return this.#call(`check ${key}`, () => undefined);
+  }
+
   get(key: string, range: { readonly from: number; readonly to: number | null } | null) {
     return this.#call(`get ${key}`, () => {
       const object = this.objects.get(key);

@@ -158,3 +158,10 @@ test("an empty page with a continuation ends neither a GCS listing nor the searc
   expect([await store.hasDir("d", never), await store.hasDir("d", never)]).toEqual([true, false]);
   await expect(store.hasDir("d", never)).rejects.toThrow("the store repeats a page");
 });
+
+test("the GCS store checks the permission to upload by a resumable upload, to which it sends nothing", async () => {
+  const { harness, store } = storeWith([session, { status: 403 }]);
+  await store.checkUpload("k", never);
+  expect(harness.asked.slice(1).map(({ line }) => line)).toEqual([expect.stringMatching(/^POST .*=resumable$/)]);
+  await expect(store.checkUpload("k", never)).rejects.toThrow("status 403");
+});

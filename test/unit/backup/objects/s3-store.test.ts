@@ -448,3 +448,14 @@ test.for([
   while ((await Promise.race([stored, "pending"])) === "pending") await time.pass(60_000);
   expect(waitsMs).toEqual(expectedMs);
 });
+
+test("the S3 store checks the permission to upload by a multipart upload, which it abandons", async () => {
+  const begun = { body: "<UploadId>7</UploadId>" };
+  const { harness, store } = storeWith([begun, { status: 204 }, { status: 403, body: error("AccessDenied") }]);
+  await store.checkUpload("k", never);
+  expect(harness.asked.map(({ line }) => line.replace(/ .*\//, " "))).toEqual([
+    "POST k?uploads=",
+    "DELETE k?uploadId=7",
+  ]);
+  await expect(store.checkUpload("k", never)).rejects.toThrow("AccessDenied");
+});

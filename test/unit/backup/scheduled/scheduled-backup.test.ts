@@ -8,6 +8,7 @@ import {
   ScheduledBackup,
 } from "../../../../src/core/backup/scheduled/mod.ts";
 import type { BackedUpNode } from "../../../../src/core/backup/scheduled/scheduled-backup.ts";
+import { messageOf } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
 import { MemoryStore } from "../log/memory-store.ts";
 import { ModelLog } from "../log/model-log.ts";
@@ -198,11 +199,40 @@ describe.each([
     expect(store.names("").filter((key) => /^(\d+_)?own$/.test(key))).toEqual([expect.stringMatching(/^\d/), "own"]);
   });
 
-  if (type === "metadata")
-    test("credentials that only allow uploads get their backups stored", async () => {
-      const { store, plan, newest } = await backedUp();
-      store.next = (call) => (call.startsWith("put") ? "answered" : Promise.reject(new StoreRefusal("denied", 403)));
-      await start(plan, "new").change();
-      expect(newest()).toBe("new 1");
+  const fresh = { clusterId: "new", origin: null };
+
+  if (type === "file") {
+    test("a backup whose description is gone admits only a cluster that was restored from it", async () => {
+      const { store, plan } = await backedUp();
+      store.objects.delete("METADATA.json");
+      expect(await checkBackupStart(plan, fresh, signal)).toContain("-auto-restore");
+      const origin: Origin = { type: "backup", clusterId: null, series: "memory/db" };
+      expect(await checkBackupStart(plan, { ...fresh, origin }, signal)).toBeNull();
+      expect(await checkBackupStart(plan, { ...fresh, origin: fromBackup }, signal)).not.toBeNull();
     });
+    return;
+  }
+
+  const denied = (): Promise<never> => Promise.reject(new StoreRefusal("denied", 403));
+
+  test("credentials that only allow uploads get their backups stored", async () => {
+    const { store, plan, newest } = await backedUp();
+    store.next = (call) => (call.startsWith("put") ? "answered" : denied());
+    expect(await checkBackupStart(plan, fresh, signal)).toBeNull();
+    await start(plan, "new").change();
+    expect(newest()).toBe("new 1");
+  });
+
+  test.each([
+    ["allow everything", /./, null],
+    ["are limited to the backups", /^\w+ (\d+_)?unused$/, null],
+    ["only allow reads", /^(get|head|list) /, "denied"],
+    ["are wrong", /^$/, "denied"],
+  ])("the start with credentials that %s", async (_, allowed, expected) => {
+    const { store, planFor } = await backedUp();
+    const before = store.names("");
+    store.next = (call) => (allowed.test(call) ? "answered" : denied());
+    const end = await checkBackupStart(planFor("unused"), fresh, signal).catch(messageOf);
+    expect([end, store.names("")]).toEqual([expected, before]);
+  });
 });
