@@ -25,6 +25,7 @@ import {
   optionTable,
   shortHeaderBytesMax,
 } from "./option-table.ts";
+import { shownValue } from "./shown-command.ts";
 import { type Identity, validate } from "./validation.ts";
 
 const milli = 1_000_000n;
@@ -139,7 +140,7 @@ export function parseCommandLine(
   const [dir = program === "quolite" ? defaultDir : "", ...excess] = rest;
   const [next] = excess;
   if (next !== undefined) {
-    const refusal = `arguments after data directory (${dir}) are not accepted ([${excess.join(" ")}])`;
+    const refusal = `arguments after data directory (${shownValue(dir)}) are not accepted ([${excess.map(shownValue).join(" ")}])`;
     const advice = next.startsWith("-") ? `write the flags before ${dir}` : "quolite help lists the commands";
     return exit(1, `${refusal}${hint(`; ${advice}`)}\n`);
   }

@@ -7,17 +7,20 @@ const inlineJson = /(?:\{|\[\s*["{]).*/s;
 /** The login may have any character, because people forget to escape passwords. */
 const urlParts = /([a-z][a-z\d]*):\/\/(.*@)?([^/?#]*)([^?#]*)(.*)/is;
 
-/** Hides inline JSON, the login and parameters of a URL, and the path of a web URL, which is the whole secret of many webhooks. */
+/** Only a store's path is shown, because the path is the whole secret of many webhooks. */
+const storeScheme = /^(?:s3|gs|file|sftp)$/i;
+
+/** Hides inline JSON, and the login, path and parameters of a URL. Parameters are hidden even if the scheme was forgotten. */
 export function shownValue(value: string): string {
   return withoutSecrets(value)
     .replace(inlineJson, "{…}")
     .replace(urlParts, (_url, scheme: string, login: string | undefined, host: string, path: string, rest: string) => {
-      const isWeb = /^(?:http|ws)s?$/i.test(scheme);
       // An `@` may also be part of a path or a parameter, so what follows the last one need not be the host.
       if (/[/?#]/.test(login ?? "")) return `${scheme}://…`;
-      const shownPath = isWeb && path.length > 1 ? "/…" : path;
+      const shownPath = !storeScheme.test(scheme) && path.length > 1 ? "/…" : path;
       return `${scheme}://${login === undefined ? "" : "…@"}${host}${shownPath}${rest === "" ? "" : "?…"}`;
-    });
+    })
+    .replace(/\?[\w-]+=.*/s, "?…");
 }
 
 /** Returns the command with which this process was started. */

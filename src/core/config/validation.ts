@@ -1,6 +1,7 @@
 import { outboundAddress } from "../base/mod.ts";
 import { type Address, isUnspecifiedIp, isWholeNumber, parseAddress, splitHostPort } from "./address.ts";
 import type { OptionValues } from "./option-table.ts";
+import { shownValue } from "./shown-command.ts";
 
 /** The addresses and the name of a node, complete with defaults. */
 export interface Identity {
@@ -102,7 +103,7 @@ function clusterError(values: OptionValues, { raftAddress, raftAdvertised }: Ide
   const expected = values["bootstrap-expect"];
   if (expected > 0n && values["raft-non-voter"]) return "bootstrapping only applicable to voting nodes";
   for (const address of elements(values.join)) {
-    if (!isAddress(address)) return `${address} is an invalid join address`;
+    if (!isAddress(address)) return `${shownValue(address)} is an invalid join address`;
     if (expected !== 0n || values["raft-outbound-only"]) continue;
     if (address === raftAdvertised.text || address === raftAddress.text)
       return "node cannot join with itself unless bootstrapping";

@@ -78,6 +78,11 @@ describe("the data directory argument", () => {
       / not valid: write HOST:PORT, such as localhost:4001\n$/,
     );
   });
+  test.each(["D -cdc-config https://hooks.example/secret", "-join=http://ada:secret@r:1 D"])(
+    "the error for %s repeats no secret",
+    (line) => expect(parse(line)).toMatchObject({ error: expect.stringMatching(/^(?!.*secret).*…/s) }),
+  );
+
   test("arguments after the data directory are rejected", () => {
     expect(exitOf("D X Y")).toEqual({
       type: "exit",

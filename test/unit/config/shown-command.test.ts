@@ -10,6 +10,8 @@ test.each([
   ["https://secret@hooks.example/", "https://…@hooks.example/"],
   ["-cdc-config=HTTPS://hooks.example:8443/services/secret", "-cdc-config=HTTPS://hooks.example:8443/…"],
   ["https://hooks.example?code=secret", "https://hooks.example?…"],
+  ["htps://hooks.example/secret", "htps://hooks.example/…"],
+  ["hooks.example/in?code=secret", "hooks.example/in?…"],
   ["https://hooks.example/a@secret/b", "https://…"],
   [' {\n"token": "secret"}', " {…}"],
   ['-disco-config={"address":"http://consul","token":"secret"}', "-disco-config={…}"],
