@@ -165,7 +165,16 @@ export const isTransient = (error: unknown): boolean =>
 const denials: readonly number[] = [401, 403, 404, 405, 501];
 /** The statuses for a wrong endpoint, and for a wrong setting such as a key for encryption that doesn't exist. */
 const misconfigurations: readonly number[] = [301, 400];
-const unusablePaths: readonly string[] = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EEXIST", "ELOOP", "ENAMETOOLONG"];
+const unusablePaths: readonly string[] = [
+  "EACCES",
+  "EPERM",
+  "EROFS",
+  "ENOTDIR",
+  "ENOENT",
+  "EEXIST",
+  "ELOOP",
+  "ENAMETOOLONG",
+];
 
 export const isDenial = (error: unknown): boolean => error instanceof StoreRefusal && denials.includes(error.status);
 
