@@ -279,31 +279,8 @@ export class LogShipper {
     if (!this.#node.isLeader() || this.#lineage.history.newest.pageCount === 0) this.#confirmedMs = nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
-      // Followers probe too, so that an unusable store is noticed now rather than after a failover.
-      this.#isProbed ||= await this.#probe();
-      if (!this.#isProbed) return intervalMs;
-      // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
-      if (this.#node.recovery !== null) await this.#succession.claim(this.#node.recovery);
-      if (!isShipper && this.#node.knowsClusterId) await this.#takeover.follow(this.#node.clusterId);
-      if (!isShipper && this.#oldestMs !== null) {
-        // A deposed leader stays responsible for its changes until another one has taken the replica over.
-        if ((await this.#replica.owner(this.#closing.signal)).clusterId !== this.#node.clusterId) return intervalMs;
-        this.#oldestMs = null;
-      } else if (isShipper) {
-        const session = this.#session ?? (await this.#takeOver());
-        if (typeof session === "number") return session;
-        if ((await session.ship()) === "lost") {
-          this.#session = null;
-          return 0;
-        }
-        this.#oldestMs = session.isComplete ? null : nowMs;
-        const checksum = (session.isComplete ? this.#lineage.history.newest : session.newest?.entry)?.checksum;
-        if (checksum !== undefined) this.#takeover.shared = { txid: session.newest?.last ?? 0, checksum };
-        if (await this.#isLost(session)) {
-          this.#session = null;
-          return 0;
-        }
-      }
+      const pauseMs = await this.#work(isShipper, nowMs);
+      if (pauseMs !== null) return pauseMs;
       this.#failures = 0;
       this.#report.worked();
       return intervalMs;
@@ -313,6 +290,37 @@ export class LogShipper {
     } finally {
       cancel();
     }
+  }
+
+  /** Does a step's requests. Returns null if they are complete, and otherwise the time until the next step. */
+  async #work(isShipper: boolean, beganMs: number): Promise<number | null> {
+    const { intervalMs } = this.#options;
+    // Followers probe too, so that an unusable store is noticed now rather than after a failover.
+    this.#isProbed ||= await this.#probe();
+    if (!this.#isProbed) return intervalMs;
+    // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
+    if (this.#node.recovery !== null) await this.#succession.claim(this.#node.recovery);
+    if (isShipper) return this.#ship(beganMs);
+    if (this.#node.knowsClusterId) await this.#takeover.follow(this.#node.clusterId);
+    if (this.#oldestMs === null) return null;
+    // A deposed leader stays responsible for its changes until another one has taken the replica over.
+    if ((await this.#replica.owner(this.#closing.signal)).clusterId !== this.#node.clusterId) return intervalMs;
+    this.#oldestMs = null;
+    return null;
+  }
+
+  /** The leader's part of `#work`. */
+  async #ship(beganMs: number): Promise<number | null> {
+    const session = this.#session ?? (await this.#takeOver());
+    if (typeof session === "number") return session;
+    if ((await session.ship()) !== "lost") {
+      this.#oldestMs = session.isComplete ? null : beganMs;
+      const checksum = (session.isComplete ? this.#lineage.history.newest : session.newest?.entry)?.checksum;
+      if (checksum !== undefined) this.#takeover.shared = { txid: session.newest?.last ?? 0, checksum };
+      if (!(await this.#isLost(session))) return null;
+    }
+    this.#session = null;
+    return 0;
   }
 
   /** Checks the backup replica if that is due. Returns whether to take it over again, because it has another owner or lacks files. */

@@ -66,22 +66,20 @@ function isAbandoned({ isLateUpload, isOwnerGone, presence, silentMs }: Takeover
   return isOwnerGone;
 }
 
+/** A successor that lacks the newest state deals with that first, but only once no more can follow. */
+function decideCatchUp(facts: TakeoverFacts, txid: Txid): TakeoverDecision {
+  if (!isAbandoned(facts) && facts.presence !== "stopped") return { type: "wait" };
+  return facts.canCatchUp ? { type: "catch-up" } : { type: "behind", txid };
+}
+
 export function decideTakeover(facts: TakeoverFacts): TakeoverDecision {
-  const { missedTxid, canCatchUp } = facts;
+  const { missedTxid, canCatchUp, isSuccessor } = facts;
   const hasPermission = facts.mayReplace || facts.claim === "granted";
   // Both clusters have acknowledged writes then, and the predecessor's stay in a restore point.
   const mustChoose = facts.isLateUpload && facts.hasChanges;
-  if (missedTxid !== null && !mustChoose && (canCatchUp || !hasPermission)) {
-    if (!isAbandoned(facts) && facts.presence !== "stopped") return { type: "wait" };
-    return canCatchUp ? { type: "catch-up" } : { type: "behind", txid: missedTxid };
-  }
-  if (isFree(facts)) return { type: "acquire" };
-  if (facts.isSuccessor) {
-    if (isAbandoned(facts)) return { type: "acquire" };
-    if (!hasPermission) return { type: "wait" };
-  } else {
-    if (!hasPermission) return { type: "foreign" };
-    if (facts.newestState === "none") return { type: "acquire" };
-  }
+  if (missedTxid !== null && !mustChoose && (canCatchUp || !hasPermission)) return decideCatchUp(facts, missedTxid);
+  if (isFree(facts) || (isSuccessor && isAbandoned(facts))) return { type: "acquire" };
+  if (!hasPermission) return { type: isSuccessor ? "wait" : "foreign" };
+  if (!isSuccessor && facts.newestState === "none") return { type: "acquire" };
   return facts.silentMs < silenceMsMin ? { type: "wait" } : { type: "acquire" };
 }
