@@ -167,11 +167,19 @@ export class Site {
 
   /** Records a dump table by table, so that an accepted difference in one table hides none in another. */
   async recordDump(moment: string, database: string | null): Promise<void> {
-    const dump = await this.read(`/db/backup?fmt=sql${database === null ? "" : `&db=${database}`}`);
+    // Unlike `db`, this header can name the default database in the last release too.
+    const response = await fetch(`${this.url}/db/backup?fmt=sql`, {
+      headers: { "x-namespace": database ?? "default" },
+    });
+    const dump = await response.text();
+    if (!response.ok) throw new Error(`the dump of ${database} has failed: ${response.status} ${dump}`);
     const tableOf = (line: string): string =>
       /^(?:INSERT INTO|DELETE FROM|CREATE TABLE(?: IF NOT EXISTS)?|ANALYZE) "?(\w+)/.exec(line)?.[1] ??
       "other statements";
-    for (const [table, lines] of Map.groupBy(dump.split(";\n"), tableOf))
+    const statementsAndComments = dump
+      .split(";\n")
+      .flatMap((text) => /^(-- .*)\n([\s\S]*)/.exec(text)?.slice(1) ?? text);
+    for (const [table, lines] of Map.groupBy(statementsAndComments, tableOf))
       this.day.data[`dump of ${database ?? "the default database"} ${moment}, ${table}`] = lines;
   }
 
