@@ -5,6 +5,7 @@
  *
  * Only the run that has created the cluster does this, so no caller can stop an established node, nor one recovered with `peers.json`.
  */
+import { dataPaths } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { MembershipClaim } from "../peers/transport/mod.ts";
@@ -45,6 +46,16 @@ const refusalOf = (config: Config, caller: string): string =>
 export function secondClusterError(files: Files, config: Config): string | null {
   const caller = readText(files, markOf(config));
   return caller === null ? null : refusalOf(config, caller);
+}
+
+/** Returns why a node that `quolite repair` has emptied must not create a cluster alone, or null. Its cluster has removed it, so nobody would call it. */
+export function repairedNodeError(files: Files, { dataDir, join, discovery }: Config): string | null {
+  if (join.length > 0 || discovery !== null) return null;
+  const isOldData = (name: string): boolean =>
+    dataPaths.savedNames.repair.test(name) && files.exists(`${dataDir}/${name}/raft/node.json`);
+  const name = files.list(dataDir, "directories").find(isOldData);
+  if (name === undefined) return null;
+  return `this node has left its cluster in a repair, and would now create a second one. To rejoin, start with -join and the addresses of the other nodes. To create a new cluster, move ${dataDir}/${name} away`;
 }
 
 interface Founder {

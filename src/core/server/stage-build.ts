@@ -8,6 +8,7 @@ import { IdleMemory } from "./idle-memory.ts";
 import { addGuestGauges } from "./monitoring/mod.ts";
 import { buildServices, type NodeServices } from "./node-services.ts";
 import type { Built, Listening, NodeBase, Opened, Prepared } from "./node-stages.ts";
+import { repairedNodeError } from "./second-cluster.ts";
 
 interface BuildInput {
   readonly prepared: Prepared;
@@ -45,7 +46,8 @@ export function build(base: NodeBase, input: BuildInput): Built {
     finished: () => servicesOf(base),
     createGuests: (hub) => clients?.createGuests(hub, hasher) ?? null,
     isRestoring: () => base.backups.isRestoring || host.copy.isLost,
-    foundingRefusal: (clusterId) => base.backups.foundingRefusal(clusterId, life.stopping),
+    foundingRefusal: async (clusterId) =>
+      repairedNodeError(ports.files, config) ?? base.backups.foundingRefusal(clusterId, life.stopping),
     mayLackVolume: () => base.backups.mayLackVolume,
     backedUp: () => base.service.backedUp(),
     readDirectly: async (sql) => (threads === "onDemand" ? directReads().query(sql, []) : null),

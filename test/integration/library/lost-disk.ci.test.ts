@@ -1,5 +1,5 @@
 /** Embedded databases that start on empty disks beside a backup. */
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -54,6 +54,16 @@ test("a new database doesn't open with a replica that can never be written", asy
   writeFileSync(join(root, "file"), "");
   const replicate = pathToFileURL(join(root, "file", "replica")).href;
   await expect(start({ replicate })).rejects.toThrow(/the store of replicate can't be used.*Correct/);
+});
+
+test("a node that repair has emptied creates no cluster, even from a backup, until the old data is moved away", async () => {
+  const { root, url, start } = await backedUp();
+  const repaired = { dir: join(root, "repaired"), replicate: undefined, restoreFrom: url };
+  mkdirSync(join(repaired.dir, "damaged-1/raft"), { recursive: true });
+  writeFileSync(join(repaired.dir, "damaged-1/raft/node.json"), "{}");
+  await expect(start(repaired)).rejects.toThrow(/has left its cluster.*join.*move .*damaged-1 away/);
+  rmSync(join(repaired.dir, "damaged-1"), { recursive: true });
+  expect(await rowsOf(await start(repaired))).toBe("first");
 });
 
 test("a successor opens with its schema while the owner runs, and writes once that has closed", async () => {
