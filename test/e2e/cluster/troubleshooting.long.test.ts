@@ -247,7 +247,7 @@ describe("a lost key", () => {
     expect((await refusedStart(first, [])).output).toContain(
       quoted("is secured with a cluster key, but this node has none"),
     );
-    await site.shell(quoted("(umask 077; quolite key > cluster.key)"));
+    await site.shell(quoted("quolite key > cluster.key"));
     await site.start(site.cluster.nodes);
     site.admin = (await site.shell(printAdmin)).trim();
     await site.send("DELETE /remove", { id: unknown.id });
