@@ -62,13 +62,12 @@ export class HeldLeases {
   async #obtain(transport: Transport, terms: LeaseTerms, limitMs: number, signal: AbortSignal): Promise<Lease> {
     const { clock } = this.#ports;
     const deadlineMs = clock.monotonicMs() + limitMs;
-    // A standby must outlast an outage of the cluster. A limit or an old node needs the operator instead.
+    // A standby must outlast an outage of the cluster. A limit needs the operator instead.
     const ask = (request: LeaseRequest): Promise<LeaseId | null> =>
       transport.lease(request, signal).catch((error) => {
-        const lasting = [protocolTexts.tooManyLeases, protocolTexts.upgradeFirst];
         // A grant from before a restore or recovery may hold the name, but it expires like any other lease.
         const mayPass = hasCode(error, "UNAVAILABLE") || hasCode(error, "OUTCOME_UNKNOWN");
-        const isOutage = mayPass && !lasting.some((text) => messageOf(error).includes(text));
+        const isOutage = mayPass && !messageOf(error).includes(protocolTexts.tooManyLeases);
         if (isOutage && terms.name !== null && clock.monotonicMs() < deadlineMs) return null;
         throw error;
       });

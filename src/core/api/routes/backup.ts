@@ -2,7 +2,7 @@
 
 import { done, failed, isBytes, messageOf, type Outcome, protocolTexts } from "../../base/mod.ts";
 import { gzip, peek, reported } from "../../base/streams/mod.ts";
-import { choiceOf, kindOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
+import { choiceOf, kindOf, splitLoadWarning, unavailable, utf16Of } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -135,8 +135,8 @@ function loadStatus({ status, headers, hasFailed }: ApiResponse, text: string): 
 
 async function loadSql(c: ApiContext, sql: Uint8Array<ArrayBuffer>): Promise<Response> {
   const { config } = c.var;
-  // A crash can leave a file with blocks of zeros. A single NUL at the end is only the terminator of a C string.
-  const nulAt = sql.subarray(0, -1).indexOf(0);
+  // A crash can leave a file with blocks of zeros. UTF-16 has zeros too, and a single NUL at the end only terminates a C string.
+  const nulAt = utf16Of(sql) === null ? sql.subarray(0, -1).indexOf(0) : -1;
   if (nulAt >= 0)
     return send(
       c,

@@ -19,7 +19,8 @@ const endpoints = [
 describe("request bodies of the SQL endpoints", () => {
   const bodies = ["", "[]", '["SELECT 1"] junk', "\ufeff[]", "SELECT '\u0000é😀'"];
   test.each(endpoints)("/db/%s passes the request body to the service unchanged", async (endpoint, path, type) => {
-    for (const body of bodies) {
+    // A load refuses text with a NUL, after which SQLite would ignore the rest.
+    for (const body of endpoint === "load" ? bodies.map((one) => one.replace("\u0000", "")) : bodies) {
       const node = new FakeNode();
       const response = await node.post(path, body);
       expect(node.calls.map(({ name }) => name)).toEqual(["submit"]);
