@@ -298,8 +298,12 @@ export class LogShipper {
     // Followers probe too, so that an unusable store is noticed now rather than after a failover.
     this.#isProbed ||= await this.#probe();
     if (!this.#isProbed) return intervalMs;
-    // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
-    if (this.#node.recovery !== null) await this.#succession.claim(this.#node.recovery);
+    const { recovery } = this.#node;
+    if (recovery !== null) {
+      await this.#takeover.followRecovery(recovery.clusterIds);
+      // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
+      await this.#succession.claim(recovery);
+    }
     if (isShipper) return this.#ship(beganMs);
     if (this.#node.knowsClusterId) await this.#takeover.follow(this.#node.clusterId);
     if (this.#oldestMs === null) return null;

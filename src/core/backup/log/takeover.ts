@@ -165,6 +165,20 @@ export class Takeover {
     if (node.standby !== null && (await replica.owner(signal)).clusterId === clusterId) node.standby = null;
   }
 
+  /**
+   * Ends the standby of a node that was away when its cluster became the owner, and has since been recovered under another ID. Its data has
+   * moved on from what it restored, so it continues the replica like any other survivor.
+   */
+  async followRecovery(formerIds: readonly string[]): Promise<void> {
+    const { node, replica, signal } = this.#deps;
+    if (node.standby === null) return;
+    const { clusterId } = await replica.owner(signal);
+    if (clusterId === null || !formerIds.includes(clusterId)) return;
+    node.standby = null;
+    this.shared = null;
+    this.isSuccessor = false;
+  }
+
   async attempt(clusterId: string, isStopping: boolean): Promise<TakeoverOutcome> {
     const outcome = await this.#attempt(clusterId, isStopping);
     this.#isShutOut ||= "reason" in outcome;
