@@ -24,6 +24,10 @@ export const database = new URLSearchParams(location.search).get("db");
 export const inDatabase = (path: string, db = database): string =>
   withDatabase(path, path.startsWith("db/") ? db : null);
 
+/** Asks for the rules of quolite's own tools, such as foreign keys, on the routes that run SQL. Their paths all have parameters. */
+const strictly = (path: string): string =>
+  /^db\/(?:query|execute|request|transaction|watch|changes)\?/.test(path) ? `${path}&strict` : path;
+
 /** Root of the API that gets the requests now. */
 export const apiUrl = signal(homeUrl);
 
@@ -116,7 +120,7 @@ export async function send<T>(path: string, request: Request, read: (response: R
   const url = apiUrl.peek();
   try {
     // Without `no-store` a browser lets equal requests of several tabs wait for each other.
-    const response = await trackedFetch(url + inDatabase(path, request.db), {
+    const response = await trackedFetch(url + inDatabase(strictly(path), request.db), {
       method,
       headers,
       body: content,

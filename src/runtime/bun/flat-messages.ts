@@ -41,6 +41,8 @@ const options = record<StatementOptions>({
   isUrgent: primitive(),
   keepsWriter: primitive(),
   protobufRows: primitive(),
+  isStrict: primitive(),
+  hasForeignKeys: primitive(),
   database: primitive(),
   isConfined: primitive(),
   earlierForeignKeys: primitive(),

@@ -43,6 +43,8 @@ const options = shape<Requests["options"][number]>({
   defaultTimeoutMs: scalar,
   isUrgent: scalar,
   keepsWriter: scalar,
+  isStrict: scalar,
+  hasForeignKeys: scalar,
   protobufRows: scalar,
   database: scalar,
   isConfined: scalar,

@@ -158,7 +158,7 @@ export class ImportRequests {
   #options(transaction: boolean): RequestOptions {
     const { execute } = this.#context.parameters.requestOptions;
     const { dbTimeoutMs } = execute.options;
-    const options = { ...plainOptions, ...choiceOf(execute.options), transaction, dbTimeoutMs };
+    const options = { ...plainOptions, ...choiceOf(execute.options), isStrict: true, transaction, dbTimeoutMs };
     return { ...execute, options, timeoutMs: this.#timeoutMs };
   }
 

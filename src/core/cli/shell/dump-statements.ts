@@ -1,4 +1,4 @@
-/** Recognizes the statements of dumps that only `/db/load` runs correctly. */
+/** Recognizes dumps, and those of their statements that only `/db/load` runs correctly. */
 import {
   codeOf,
   firstWord,
@@ -32,6 +32,27 @@ export const definesOwnTable = (text: string, code: string): boolean =>
 /** Whether a transaction with this statement is a dump. */
 export const needsLoad = (text: string, code: string): boolean =>
   definesOwnTable(text, code) || dumped.test(code) || (/^(?:drop|insert into) /.test(code) && replacesOwnRows(text));
+
+const definition = /^(?:create (?!table (?:if not exists )?\S+ as )|analyze |commit\b)/;
+const values = /^insert (?:or \w+ )?into (?!.*\bselect\b)/;
+
+/**
+ * Whether a transaction is a dump, whose rows come in any order and whose definitions may have strings in double quotes. A dump only
+ * creates and fills tables. Unlike a script that does the same, it turns foreign keys off first, or quotes the table of each row as Python does.
+ */
+export function isWrittenByTool(
+  texts: readonly string[],
+  codes: readonly string[],
+  areForeignKeysOff: boolean,
+): boolean {
+  if (codes[0] !== "begin transaction" || !codes.some((code) => code.startsWith("create table "))) return false;
+  return codes.slice(1).every((code, at) => {
+    const text = texts[at + 1] ?? "";
+    if (values.test(code)) return areForeignKeysOff || text.startsWith('INSERT INTO "');
+    if (code.startsWith("drop table if exists ")) return areForeignKeysOff;
+    return definition.test(code) || onOwnTable(text) !== null;
+  });
+}
 
 /** Any request may insert these rows, which the dump of any database with a large table has. */
 export function insertsStatistics(text: string): boolean {

@@ -1,7 +1,8 @@
 import { protocolTexts } from "../../base/mod.ts";
-import { codeOf, nameOf, tokensOf } from "../../sql/words/mod.ts";
+import { lastingPragmas } from "../../sql/results/mod.ts";
+import { codeOf, isOn, nameOf, readStatement, tokensOf } from "../../sql/words/mod.ts";
 import { CarriedRowId } from "./carried-row-id.ts";
-import { definesOwnTable, insertsStatistics, needsLoad } from "./dump-statements.ts";
+import { definesOwnTable, insertsStatistics, isWrittenByTool, needsLoad } from "./dump-statements.ts";
 import { statementsOf } from "./statement-text.ts";
 import type { Json } from "./verbatim-json.ts";
 
@@ -16,11 +17,22 @@ const returnsRows = /^(?:select|with|values|explain|pragma(?!.*=))\b|\breturning
 /** A write that a node may take for a query. Of a text that begins with one, rqlite and releases up to 0.6.0 run only the last statement. */
 const queryLike = /\breturning\b|^(?:create|drop) trigger if\b/;
 /** Settings of a connection that change what statements do. A node keeps them for one request. */
-const setting =
-  /^pragma (foreign_keys|recursive_triggers|legacy_alter_table|case_sensitive_like|ignore_check_constraints) [=(]/;
+const keptSettings = [...lastingPragmas, "foreign_keys", "ignore_check_constraints"];
+
+/** Returns the setting that a statement changes, if the shell keeps it. */
+function settingOf(text: string): { readonly name: string; readonly isOn: boolean } | null {
+  const words = readStatement(new TextEncoder().encode(text));
+  if (words.type !== "pragma" || words.argument === null || !keptSettings.includes(words.name)) return null;
+  return { name: words.name, isOn: isOn(words.argument) };
+}
 
 /** Returns the name that a SAVEPOINT or a RELEASE ends with. */
 const savepointOf = (text: string): string => nameOf(tokensOf(text).at(-1));
+
+export interface RunOptions {
+  readonly isTransaction?: boolean;
+  readonly isDump?: boolean;
+}
 
 /** Sends a script's requests and prints their results. */
 interface ScriptRunner {
@@ -28,11 +40,7 @@ interface ScriptRunner {
   readonly hasBailed: boolean;
   readonly environment: { readonly bails: boolean };
   readonly settings: { readonly forcewrites: boolean };
-  run(
-    endpoint: "request" | "execute" | "load",
-    sql: readonly string[],
-    options?: readonly string[],
-  ): Promise<readonly Json[]>;
+  run(endpoint: "request" | "execute" | "load", sql: readonly string[], options?: RunOptions): Promise<readonly Json[]>;
   tryLoad(sql: readonly string[]): Promise<readonly Json[] | null>;
   printResult(result: Json, sql: string): boolean;
   failResult(message: string): void;
@@ -124,13 +132,13 @@ export class Script {
     }
     if (write.test(code) && !definesOwnTable(text, code)) return this.#addWrite(text);
     await this.flush();
-    const name = setting.exec(code)?.[1];
+    const name = settingOf(text)?.name;
     if (/^begin\b/.test(code)) this.#transaction = { statements: [text], savepoint: null };
     else if (code.startsWith("savepoint ")) this.#transaction = { statements: [text], savepoint: savepointOf(text) };
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({}, text);
-    } else if (definesOwnTable(text, code)) await this.#runText([text], [text]);
+    } else if (definesOwnTable(text, code)) await this.#runText([text], [text], true);
     else if ((await this.#run([text])) && /^attach\b/.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
@@ -147,35 +155,38 @@ export class Script {
   async #runTransaction({ statements, savepoint }: Transaction, isCommitted: boolean): Promise<void> {
     const codes = statements.map(codeOf);
     const dumped = statements.filter((text, at) => needsLoad(text, codes[at] ?? ""));
-    const isDump = dumped.length > 0;
+    const areForeignKeysOff = settingOf(this.#settings.get("foreign_keys") ?? "")?.isOn === false;
+    const isDump = dumped.length > 0 || isWrittenByTool(statements, codes, areForeignKeysOff);
     // One text has one result. A list has one for each statement, but no place for settings before its transaction.
     const isList = isCommitted && !isDump && this.#settings.size === 0 && codes.some((code) => returnsRows.test(code));
     // A ROLLBACK TO needs its savepoint.
     const listed =
       savepoint !== null && codes.some((code) => /^rollback\b/.test(code)) ? statements : statements.slice(1, -1);
-    const isDone = isList ? await this.#run(listed, ["transaction"]) : await this.#runText(statements, dumped);
+    const isDone = isList
+      ? await this.#run(listed, { isTransaction: true })
+      : await this.#runText(statements, dumped, isDump);
     if (isDone === false || (isDone === true && !isCommitted)) this.#session.note("The transaction was rolled back.");
   }
 
   /** Sends statements as a list, and prints each result. Returns the same as `#print`. */
-  #run(statements: readonly string[], parameters: readonly string[] = []): Promise<boolean | null> {
+  #run(statements: readonly string[], options: RunOptions = {}): Promise<boolean | null> {
     const session = this.#session;
     const { settings } = this;
     const endpoint = session.settings.forcewrites ? "execute" : "request";
     return this.#print(statements, async (sent) =>
-      (await session.run(endpoint, [...settings, ...sent], parameters)).slice(settings.length),
+      (await session.run(endpoint, [...settings, ...sent], options)).slice(settings.length),
     );
   }
 
   /** Sends statements as one text, which ends at its first error. It is a load if some of them are `dumped`. Returns the same as `#print`. */
-  #runText(statements: readonly string[], dumped: readonly string[]): Promise<boolean | null> {
+  #runText(statements: readonly string[], dumped: readonly string[], isDump: boolean): Promise<boolean | null> {
     const session = this.#session;
     // A statement may end with a comment.
     const text = [...this.settings, ...statements].join("\n;");
     return this.#print([text], async (sent) => {
       if (!dumped.every(insertsStatistics)) return session.run("load", sent);
       const loaded = dumped.length > 0 ? await session.tryLoad(sent) : null;
-      return loaded ?? session.run("execute", sent);
+      return loaded ?? session.run("execute", sent, { isDump });
     });
   }
 

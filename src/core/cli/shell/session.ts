@@ -11,7 +11,7 @@ import { codeOf } from "../../sql/words/mod.ts";
 import { csvLine, jsonParts } from "../../tabular/writing/mod.ts";
 import { type ApiClient, type ApiRequest, statementsBody } from "./api-client.ts";
 import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
-import { Script } from "./script.ts";
+import { type RunOptions, Script } from "./script.ts";
 import { openInput, openOutput, saveText } from "./shell-files.ts";
 import { changesRows, isWrite, statementsOf } from "./statement-text.ts";
 import { exactValue, type OutputStyle, type OwnMode, ownModes, tableText } from "./table-text.ts";
@@ -244,15 +244,16 @@ export class Session {
     return isRead ? answer : { ...answer, text: explainedText(answer) };
   }
 
-  /** Runs statements and returns their results. Throws CommandError and NoResponseError. */
+  /** Runs statements and returns their results. Those of a dump are not `strict`. Throws CommandError and NoResponseError. */
   async run(
     endpoint: "request" | "execute" | "load",
     statements: readonly string[],
-    parameters: readonly string[] = [],
+    { isTransaction = false, isDump = endpoint === "load" }: RunOptions = {},
   ): Promise<readonly Json[]> {
     const rowsMax = this.#window?.rows;
     const query = this.#parameters([
-      ...parameters,
+      ...(isTransaction ? ["transaction"] : []),
+      ...(isDump || this.environment.isRqlite ? [] : ["strict"]),
       ...(this.settings.timer ? ["timings"] : []),
       ...(this.ownMode !== null || this.#isExport ? ["exact"] : []),
       ...(rowsMax === undefined ? [] : [`rows_max=${rowsMax}`]),

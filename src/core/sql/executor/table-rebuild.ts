@@ -1,6 +1,6 @@
 /**
- * Migration tools alter a table by copying it, dropping it, and renaming the copy. Without their `PRAGMA foreign_keys=OFF`, the DROP
- * would delete the rows that reference the table. This file rejects that DROP while it is unknown whether the PRAGMA applies.
+ * Scripts and migration tools alter a table by copying it, dropping it, and renaming the copy. While foreign keys are on, the DROP
+ * deletes the rows that reference the table. This file finds such a DROP, for the clients that may not have meant that.
  */
 
 import type { SqlConnection } from "../sqlite/mod.ts";
@@ -8,39 +8,54 @@ import { quotedName, quotedText, WordReader } from "../words/mod.ts";
 
 type Reading = Pick<SqlConnection, "firstColumn">;
 
+interface Table {
+  readonly schema: string;
+  readonly name: string;
+}
+
 /** Returns the reason to refuse a DROP TABLE, if other tables would lose rows. Otherwise null. */
 export function riskOfDrop(connection: Reading, sql: Uint8Array): string | null {
-  const table = droppedTable(sql);
+  const table = droppedTable(connection, sql);
   if (table === null || connection.firstColumn("PRAGMA foreign_keys")[0] !== "1") return null;
   const child = affectedChild(connection, table);
   if (child === undefined) return null;
   return (
-    `dropping ${table} would delete or change rows of ${child}, and it is unknown whether an earlier PRAGMA foreign_keys=OFF ` +
-    "was meant for it. To keep the rows, send PRAGMA foreign_keys=OFF and repeat the DROP TABLE. " +
-    `To give them up, run DELETE FROM ${quotedName(table)} first`
+    `dropping ${table.name} would delete or change rows of ${child}. To keep the rows, send PRAGMA foreign_keys=OFF and repeat the ` +
+    `DROP TABLE. To give them up, run DELETE FROM ${quotedName(table.name)} first`
   );
 }
 
-/** Returns the table that `sql` drops from the main database, or null if it is no such DROP TABLE. */
-function droppedTable(sql: Uint8Array): string | null {
+/** Returns the table that `sql` drops, or null if it is no DROP TABLE or there is no such table. */
+function droppedTable(connection: Reading, sql: Uint8Array): Table | null {
   const words = new WordReader(sql);
   if (!words.take("drop") || !words.take("table")) return null;
   if (words.take("if")) words.take("exists");
   const first = words.name();
-  if (!words.takeSign(".")) return first;
-  return first === "main" ? words.name() : null;
+  const [given, name] = words.takeSign(".") ? [first, words.name()] : [null, first];
+  if (name === null) return null;
+  // SQLite looks among the temporary tables first, and then in the order in which the databases were attached.
+  const schemas = connection.firstColumn(
+    "SELECT lower(name) FROM temp.pragma_database_list ORDER BY name <> 'temp', seq",
+  );
+  const hasTable = (schema: string): boolean =>
+    connection.firstColumn(`PRAGMA ${quotedName(schema)}.table_xinfo(${quotedText(name)})`).length > 0;
+  const schema = schemas.find((each) => (given ?? each) === each && hasTable(each));
+  return schema === undefined ? null : { schema, name };
 }
 
-const hasRows = (connection: Reading, table: string): boolean =>
-  connection.firstColumn(`SELECT 1 FROM ${quotedName(table)} LIMIT 1`).length > 0;
-
-/** Returns another table that has rows and an ON DELETE action for this one. */
-function affectedChild(connection: Reading, table: string): string | undefined {
-  if (!hasRows(connection, table)) return undefined;
-  const name = quotedText(table);
-  const children = connection.firstColumn(
-    `SELECT s.name FROM sqlite_schema s, pragma_foreign_key_list(s.name) k WHERE s.type = 'table' AND lower(s.name) <> ${name}
-     AND lower(k."table") = ${name} AND k.on_delete IN ('CASCADE', 'SET NULL', 'SET DEFAULT')`,
-  );
-  return children.find((child) => hasRows(connection, child));
+/** Returns another table with a row that has an ON DELETE action for this one. A key with a NULL in it refers to nothing. */
+function affectedChild(connection: Reading, { schema, name }: Table): string | undefined {
+  const hasRow = (table: string, condition: string): boolean =>
+    connection.firstColumn(`SELECT 1 FROM ${quotedName(schema)}.${quotedName(table)} WHERE ${condition} LIMIT 1`)
+      .length > 0;
+  const keys = connection
+    .firstColumn(
+      `SELECT json_array(s.name, group_concat(format('"%w" NOTNULL', k."from"), ' AND '))
+       FROM ${quotedName(schema)}.sqlite_schema s, temp.pragma_foreign_key_list(s.name, ${quotedText(schema)}) k
+       WHERE s.type = 'table' AND lower(s.name) <> ${quotedText(name)} AND lower(k."table") = ${quotedText(name)}
+       AND k.on_delete IN ('CASCADE', 'SET NULL', 'SET DEFAULT') GROUP BY s.name, k.id`,
+    )
+    .map((json): readonly [child: string, isSet: string] => JSON.parse(json));
+  if (keys.length === 0 || !hasRow(name, "1")) return undefined;
+  return keys.find(([child, isSet]) => hasRow(child, isSet))?.[0];
 }

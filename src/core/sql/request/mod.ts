@@ -40,6 +40,7 @@ export {
 } from "./database-list.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
 export { nameHash, vacatedQuery } from "./drop-record.ts";
+export { askedForeignKeys, foreignKeysFor } from "./foreign-keys.ts";
 export { parseHrana } from "./hrana-parser.ts";
 export {
   decodeBaton,
