@@ -1,4 +1,4 @@
-import type { RefusalReason } from "../../consensus/node/mod.ts";
+import type { ReadLevel, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import { type BackupCall, type BackupReply, ownCaller } from "../../service/mod.ts";
 import { refusal, textReply } from "../../sql/results/mod.ts";
@@ -35,7 +35,7 @@ export class BackupTask extends ReadTask {
   }
 
   /** Resolves with the first bytes, or with the refusal. */
-  run(level: "none" | "weak"): Promise<BackupReply | NotLeader> {
+  run(level: ReadLevel): Promise<BackupReply | NotLeader> {
     const { host } = this;
     const requestOptions = { level, freshnessMs: 0, freshnessStrict: false };
     if (host.admit(this)) host.dispatch({ type: "read", request: this.id, ...requestOptions, nowMs: host.nowMs() });
