@@ -183,7 +183,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     run(session, argument) {
       const { settings } = session;
       const level = levels.find((name) => name === argument);
-      if (argument === "") session.say(settings.consistency);
+      if (argument === "") session.say(settings.consistency ?? "linearizable");
       else if (level !== undefined) settings.consistency = level;
       else throw new CommandError(`invalid consistency '${argument}'. Use 'none', 'weak', 'linearizable', or 'strong'`);
     },

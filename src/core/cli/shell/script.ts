@@ -1,5 +1,4 @@
 import { protocolTexts } from "../../base/mod.ts";
-import { lastingPragmas } from "../../sql/results/mod.ts";
 import { codeOf, isOn, nameOf, readStatement, tokensOf } from "../../sql/words/mod.ts";
 import { CarriedRowId } from "./carried-row-id.ts";
 import { definesOwnTable, insertsStatistics, isWrittenByTool, needsLoad } from "./dump-statements.ts";
@@ -17,7 +16,13 @@ const returnsRows = /^(?:select|with|values|explain|pragma(?!.*=))\b|\breturning
 /** A write that a node may take for a query. Of a text that begins with one, rqlite and releases up to 0.6.0 run only the last statement. */
 const queryLike = /\breturning\b|^(?:create|drop) trigger if\b/;
 /** Settings of a connection that change what statements do. A node keeps them for one request. */
-const keptSettings = [...lastingPragmas, "foreign_keys", "ignore_check_constraints"];
+const keptSettings = [
+  "foreign_keys",
+  "recursive_triggers",
+  "legacy_alter_table",
+  "case_sensitive_like",
+  "ignore_check_constraints",
+];
 
 /** Returns the setting that a statement changes, if the shell keeps it. */
 function settingOf(text: string): { readonly name: string; readonly isOn: boolean } | null {

@@ -55,7 +55,8 @@ interface ShellEnvironment {
 interface SessionSettings {
   blobarray: boolean;
   changes: boolean;
-  consistency: Level;
+  /** Null until the user sets a level. */
+  consistency: Level | null;
   forcewrites: boolean;
   mode: Mode | OwnMode;
   timer: boolean;
@@ -95,7 +96,7 @@ export class Session {
   readonly settings: SessionSettings = {
     blobarray: false,
     changes: false,
-    consistency: "weak",
+    consistency: null,
     forcewrites: false,
     mode: "column",
     timer: false,
@@ -337,7 +338,7 @@ export class Session {
     const { consistency, blobarray } = this.settings;
     const all = [
       ...more,
-      ...(consistency === "weak" ? [] : [`level=${consistency}`]),
+      ...(consistency === null ? [] : [`level=${consistency}`]),
       ...(blobarray ? ["blob_array"] : []),
     ];
     return all.length === 0 ? "" : `?${all.join("&")}`;
