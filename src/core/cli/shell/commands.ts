@@ -156,6 +156,8 @@ async function dumpSystem(session: Session, file: string): Promise<void> {
   saveText(openOutput(session, file, "replace"), text);
 }
 
+const levelOf = ({ settings }: Session): string => settings.consistency ?? "linearizable";
+
 /** Returns a command that prints the rows of a query. */
 const rowsOf =
   (sql: string): Command["run"] =>
@@ -183,7 +185,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     run(session, argument) {
       const { settings } = session;
       const level = levels.find((name) => name === argument);
-      if (argument === "") session.say(settings.consistency ?? "linearizable");
+      if (argument === "") session.say(levelOf(session));
       else if (level !== undefined) settings.consistency = level;
       else throw new CommandError(`invalid consistency '${argument}'. Use 'none', 'weak', 'linearizable', or 'strong'`);
     },
@@ -304,7 +306,8 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   show: {
     sentence: "Show the settings of this shell",
     run(session) {
-      const shown = { ...session.settings, output: session.outputName ?? "stdout" };
+      const { settings } = session;
+      const shown = { ...settings, consistency: levelOf(session), output: session.outputName ?? "stdout" };
       const text = (value: boolean | string): string => (typeof value === "string" ? value : value ? "on" : "off");
       const lines = Object.entries(shown).sort(([a], [b]) => (a < b ? -1 : 1));
       for (const [name, value] of lines) session.say(`  ${name}: ${text(value)}`);
