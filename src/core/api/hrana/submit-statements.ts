@@ -142,7 +142,8 @@ export const submitStatements: SubmitBody = async (format, body, access, context
   const memory = new Reservation(context.bodyMemory, access.parameters.database);
   try {
     if (body.length > statementsBytesMax) return errorResponse(400, expected);
-    const batch = new TextEncoder().encode(`{"batch":{"steps":[${await stepsOf(readerOf(body), memory)}]}}`);
+    const steps = await stepsOf(readerOf(body), memory);
+    const batch = new TextEncoder().encode(`{"batch":{"steps":[${steps}]},"check_syntax":true}`);
     const response = await submitBody(format, batch, access, context);
     if (response.status !== 200) return response;
     const json = await bufferResponse(response.body, memory, resultBytesMax);

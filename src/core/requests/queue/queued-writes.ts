@@ -27,6 +27,7 @@ interface QueuedWrite extends DatabaseChoice {
   /** Empty for a client that only waits for earlier writes. */
   readonly body: Uint8Array<ArrayBuffer>;
   readonly statements: number;
+  readonly transaction?: boolean;
   readonly wait: boolean;
   /** Timeout for getting into the queue, and for the result if `wait` is set. */
   readonly timeoutMs: number;
@@ -349,7 +350,7 @@ export class QueuedWrites {
     for (const { write } of items) {
       // These decide how the database is opened, which happens once for a batch.
       if (write.isConfined !== first?.isConfined || write.identity !== first?.identity) break;
-      if (count === this.#batchRequestsMax) break;
+      if (write.isStrict !== first?.isStrict || count === this.#batchRequestsMax) break;
       if (count > 0 && bytes + write.body.length > batchBytesMax) break;
       count++;
       bytes += this.#bytesOf(write);
@@ -365,7 +366,10 @@ export class QueuedWrites {
     this.#metrics.queue.objects_tx += statements;
     const { tableRules: _ownRules, ...choice } = choiceOf(taken[0]?.write ?? {});
     const batch: Batch = {
-      body: joinBatch(taken.map(({ write }) => write.body)),
+      body: joinBatch(
+        taken.map(({ write }) => write.body),
+        taken.map(({ write }) => write.transaction === true),
+      ),
       ...choice,
       transaction: this.#config.writeQueueTransaction,
       senders: taken.map(({ write }) => ({

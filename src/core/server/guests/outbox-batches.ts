@@ -40,7 +40,7 @@ export function outboxStatements(
     isLastTry,
     format,
   };
-  const options = { ...plainOptions, ...choice, transaction: true, outbox };
+  const options = { ...plainOptions, ...choice, transaction: true, isStrict: format === "json", outbox };
   return {
     endpoint: "execute",
     format: "batch",

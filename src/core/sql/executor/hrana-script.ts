@@ -1,6 +1,13 @@
-import { joinBytes } from "../../base/mod.ts";
+import { done, failed, joinBytes, type Outcome } from "../../base/mod.ts";
 import { foreignKeysRefusal } from "../access/mod.ts";
-import type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "../request/mod.ts";
+import type {
+  HranaBody,
+  HranaCondition,
+  HranaRequest,
+  HranaStatement,
+  HranaStep,
+  ParsedStatement,
+} from "../request/mod.ts";
 import { bindHrana, encodeBaton, stateOf } from "../request/mod.ts";
 import {
   entryBytes,
@@ -9,8 +16,10 @@ import {
   type HranaJson,
   hranaSqlError,
   ignoredRows,
+  interrupted,
   isInterrupt,
   isSqlError,
+  isTransient,
   type JsonReply,
   leftOpenError,
   namingLimit,
@@ -42,7 +51,7 @@ const otherDatabase: Failure = {
   message: "The stream has expired: it began in another database, or in one that has lost this name",
 };
 const noStatement: Failure = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
-export const manyStatements: Failure = {
+const manyStatements: Failure = {
   code: "SQL_MANY_STATEMENTS",
   message: "the text has more than one SQL statement: send one statement at a time",
 };
@@ -50,6 +59,22 @@ export const manyStatements: Failure = {
 /** Whether the writer rejected a temporary object, which only sessions support. */
 const isTemporaryRefused = ({ code, message }: SqlError): boolean =>
   code === authCode && message.startsWith("temporary objects are not supported");
+
+/** SQLite has no code of its own for these. */
+const isSyntaxError = ({ message }: SqlError): boolean =>
+  /^(?:near ".*": syntax error$|unrecognized token: |incomplete input$)/s.test(message);
+
+/** Prepares SQL that must contain exactly one statement, checks it, and binds its values. */
+export function prepareStep(scope: Scope, { sql, parameters }: ParsedStatement): Outcome<SqlStatement, StatementError> {
+  // Check before preparing, because some PRAGMAs take effect as soon as they are prepared.
+  if (new WordReader(sql).take("pragma") && !endsAt(sql, statementEnd(sql, 0))) return failed(manyStatements);
+  const prepared = scope.prepare(sql, 0);
+  if (!prepared.ok) return prepared;
+  const { statement, tail } = prepared.value;
+  if (statement === null) return failed(noStatement);
+  const refusal = endsAt(sql, tail) ? (scope.refusal(statement) ?? bindHrana(statement, parameters)) : manyStatements;
+  return refusal === null ? done(statement) : failed(refuse(statement, refusal));
+}
 
 /**
  * Executes one request body by the rules of Hrana, libSQL's protocol. As a `ResultSink` it collects each statement's
@@ -124,7 +149,7 @@ export class HranaScript implements ResultSink {
       case "execute":
         return yield* this.#statement(request.statement);
       case "batch":
-        return yield* this.#batch(request.steps);
+        return (this.#body.checksSyntax ? this.#malformed(request.steps) : null) ?? (yield* this.#batch(request.steps));
       case "sequence":
         return yield* this.#sequence(request.sql);
       case "describe":
@@ -139,6 +164,22 @@ export class HranaScript implements ResultSink {
       case "close_sql":
         return null;
     }
+  }
+
+  /** Returns the error of the first step that is not one well-formed statement. Other errors may go away when earlier steps have run. */
+  #malformed(steps: Iterable<HranaStep>): StatementError | null {
+    const scope = this.#scope;
+    for (const { statement } of steps) {
+      const { sql } = statement;
+      if (scope.checkLimit() !== null) return interrupted;
+      if (endsAt(sql, 0)) return noStatement;
+      if (!endsAt(sql, statementEnd(sql, 0))) return manyStatements;
+      if (readTransactionVerb(sql) !== null) continue;
+      const prepared = scope.connection.describing(() => scope.prepare(sql, 0));
+      if (prepared.ok) prepared.value.statement?.release();
+      else if (isSyntaxError(prepared.error) || isTransient(prepared.error)) return prepared.error;
+    }
+    return null;
   }
 
   /** Runs the steps whose conditions hold. */
@@ -193,7 +234,7 @@ export class HranaScript implements ResultSink {
   /** Runs SQL that must contain exactly one statement. */
   *#statement(step: HranaStatement): Steps<StatementError | null> {
     const scope = this.#scope;
-    const { sql, parameters } = step;
+    const { sql } = step;
     const barred = scope.enter(sql, 0) ?? (scope.needsSnapshot() ? yield "snapshot" : null);
     if (barred !== null) return barred;
     this.#step = step;
@@ -207,15 +248,9 @@ export class HranaScript implements ResultSink {
       this.#sink.end({ changes: 0, lastInsertRowid: null, rowsRead: 0, rowsWritten: 0, durationMs });
       return null;
     }
-    // Check before preparing, because some PRAGMAs take effect as soon as they are prepared.
-    if (new WordReader(sql).take("pragma") && !endsAt(sql, statementEnd(sql, 0))) return manyStatements;
-    const prepared = scope.prepare(sql, 0);
+    const prepared = prepareStep(scope, step);
     if (!prepared.ok) return prepared.error;
-    const { statement, tail } = prepared.value;
-    if (statement === null) return noStatement;
-    if (!endsAt(sql, tail)) return refuse(statement, manyStatements);
-    const refusal = scope.refusal(statement) ?? bindHrana(statement, parameters);
-    if (refusal !== null) return refuse(statement, refusal);
+    const statement = prepared.value;
     this.#totalBefore = statement.countsChanges ? scope.connection.totalChanges : 0;
     this.#scanStepsBefore = statement.scanSteps;
     return yield* runStatement(scope, statement, sql, this);
@@ -238,7 +273,7 @@ export class HranaScript implements ResultSink {
       if (!prepared.ok) return prepared.error;
       const { statement, tail } = prepared.value;
       if (statement === null) return null;
-      const refusal = scope.refusal(statement);
+      const refusal = scope.refusal(statement) ?? bindHrana(statement, []);
       if (refusal !== null) return refuse(statement, refusal);
       error = yield* runStatement(scope, statement, sql.subarray(from, tail), ignoredRows);
       from = tail;

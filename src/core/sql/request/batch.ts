@@ -18,20 +18,30 @@ const omittedMessage = "this request has failed; its error was not kept";
 /** Length of the brackets around a message and its positions. */
 const bracketsBytes = "[,[]],".length;
 
-/** Joins the bodies of queued writes into a batch. An empty body runs nothing: its client only waits for the other requests. */
-export function joinBatch(bodies: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  let length = 0;
-  for (const body of bodies) length += lengthBytes + body.length;
-  const batch = new Uint8Array(length);
+/**
+ * Joins the bodies of queued writes into a batch. An empty body runs nothing: its client only waits for the other requests.
+ *
+ * A NUL after a body marks it as a transaction, so that it can share a batch with those that are none. No valid body ends that way,
+ * and a leader of 0.8.0 ignores it.
+ */
+export function joinBatch(
+  bodies: readonly Uint8Array[],
+  areTransactions: readonly boolean[] = [],
+): Uint8Array<ArrayBuffer> {
+  const lengthOf = (body: Uint8Array, place: number): number => body.length + (areTransactions[place] ? 1 : 0);
+  const batch = new Uint8Array(bodies.reduce((sum, body, place) => sum + lengthBytes + lengthOf(body, place), 0));
   const view = new DataView(batch.buffer);
   let end = 0;
-  for (const body of bodies) {
-    view.setUint32(end, body.length, true);
+  for (const [place, body] of bodies.entries()) {
+    view.setUint32(end, lengthOf(body, place), true);
     batch.set(body, end + lengthBytes);
-    end += lengthBytes + body.length;
+    end += lengthBytes + lengthOf(body, place);
   }
   return batch;
 }
+
+/** Returns whether `joinBatch` has marked a body as a transaction. */
+export const isMarked = (body: Uint8Array): boolean => body.at(-1) === 0;
 
 /** Returns the format of a body in a batch. The library's writes in an outbox begin with a brace, which rqlite's JSON never does. */
 export const formatOfPart = (firstByte: number | undefined): "single" | "json" =>

@@ -9,15 +9,11 @@ export const notEnough = (wanted: number, got: number): string =>
 
 /**
  * Binds the parameters of one statement in a SQL string, starting at `start` in the list. Named parameters bind by name, also
- * from the rest of the list, which takes precedence. All others bind by position, and unbound parameters are NULL. If this is the
- * only statement (`isOnly`), an unknown name together with an unbound parameter is probably a typo, and returns an error.
+ * from the rest of the list if the statement's own part lacks the name, and all others by position.
+ * Returns an error if a placeholder has no value, except in EXPLAIN, or if a
+ * name takes the place of a positional value.
  */
-export function bindParameters(
-  statement: SqlStatement,
-  list: readonly Parameter[],
-  start: number,
-  isOnly: boolean,
-): string | null {
+export function bindParameters(statement: SqlStatement, list: readonly Parameter[], start: number): string | null {
   const count = statement.parameterCount;
   if (count === 0) return null;
   const end = Math.min(start + count, list.length);
@@ -25,24 +21,28 @@ export function bindParameters(
     for (let i = start; i < end; i++) bindOne(statement, i - start + 1, list[i]);
     return null;
   }
-  statement.clearBindings();
   const indexes = namedIndexes(statement);
-  const bound = new Set<number>();
-  const bind = (parameter: Parameter, position: number): void => {
-    for (const index of parameter.name === null ? [position] : (indexes.get(parameter.name) ?? [])) {
-      bindOne(statement, index, parameter);
-      bound.add(index);
+  const own = list.slice(start, end);
+  const values = new Map<number, Parameter>();
+  for (const value of [...list, ...own])
+    if (value.name !== null) for (const index of indexes.get(value.name) ?? []) values.set(index, value);
+  for (let index = 1; index <= count; index++) {
+    const positional = own[index - 1]?.name === null ? own[index - 1] : undefined;
+    const named = values.get(index);
+    if (positional !== undefined && named !== undefined)
+      return `${placeholderName(statement, index)} has a value both by name and by position`;
+    if (positional === undefined && named === undefined && statement.explain === 0) {
+      const stray = own.find(({ name }) => name !== null && !indexes.has(name));
+      const missing = `${placeholderName(statement, index)} has no value`;
+      return stray === undefined ? missing : `no parameter has the name ${JSON.stringify(stray.name)}, and ${missing}`;
     }
-  };
-  for (const [at, own] of list.slice(start, end).entries()) bind(own, at + 1);
-  for (const [at, other] of list.entries()) if ((at < start || at >= end) && isNamed(other)) bind(other, 0);
-  const stray = isOnly && bound.size < count ? list.find(({ name }) => name !== null && !indexes.has(name)) : undefined;
-  if (stray === undefined) return null;
-  let empty = 1;
-  while (bound.has(empty)) empty++;
-  const parameter = statement.parameterName(empty) ?? `parameter ${empty}`;
-  return `no parameter has the name ${JSON.stringify(stray.name)}, and ${parameter} has no value`;
+    bindOne(statement, index, positional ?? named);
+  }
+  return null;
 }
+
+const placeholderName = (statement: SqlStatement, index: number): string =>
+  statement.parameterName(index) ?? `parameter ${index}`;
 
 const isNamed = ({ name }: Parameter): boolean => name !== null;
 
@@ -111,7 +111,7 @@ function bindByName(statement: SqlStatement, values: readonly Parameter[]): Fail
     const value = byName.get(given);
     if (given === null || value === undefined) {
       if (statement.explain !== 0) continue;
-      return invalid(`no value was given for ${name ?? `parameter ${index}`}`);
+      return invalid(`no value was given for ${placeholderName(statement, index)}`);
     }
     unused.delete(given);
     bindOne(statement, index, value);

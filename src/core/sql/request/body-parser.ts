@@ -1,6 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import { type BodyFormat, isHrana, notUtf8, refusal, type TextReply, toUtf8, utf16Of } from "../results/mod.ts";
-import { splitBatch } from "./batch.ts";
+import { isMarked, splitBatch } from "./batch.ts";
 import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
 import { parseHrana } from "./hrana-parser.ts";
@@ -80,10 +80,11 @@ export function parseBatch(
   if (bodies === null) return failed("invalid batch");
   const parts = bodies.map((body): BatchPart => {
     if (body.length === 0) return { statements: [], fault: null };
-    const part = parseBody(format, body, memory, sharers * bodies.length);
+    const isTransaction = isMarked(body);
+    const part = parseBody(format, isTransaction ? body.subarray(0, -1) : body, memory, sharers * bodies.length);
     if (!part.ok) return { statements: [], fault: part.error };
     if (part.value.disallowedPragma) return { statements: [], fault: disallowedPragma };
-    return { statements: part.value.statements, fault: null };
+    return { statements: part.value.statements, fault: null, isTransaction };
   });
   const statements: Statements = {
     length: parts.reduce((sum, part) => sum + part.statements.length, 0),
@@ -94,7 +95,7 @@ export function parseBatch(
   return done({ statements, disallowedPragma: false, parts, hasHranaParts: format === "single" });
 }
 
-/** Parses rqlite's JSON. Ignores bytes after the closing bracket. */
+/** Parses rqlite's JSON. */
 function parseJson(json: BodyReader): Outcome<ParsedBody> {
   let isDisallowed = false;
   try {
@@ -104,6 +105,7 @@ function parseJson(json: BodyReader): Outcome<ParsedBody> {
       isDisallowed ||= isDisallowedPragma(next.sql);
       return next;
     });
+    if (json.peek() >= 0) refuse("invalid JSON body: more follows the array of statements, so put them all into one");
     return statements.length === 0 ? failed("no statements") : done({ statements, disallowedPragma: isDisallowed });
   } catch (error) {
     if (error instanceof InvalidBodyError) return failed(error.message);

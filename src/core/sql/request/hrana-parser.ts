@@ -58,6 +58,7 @@ const bodyMembers = objectOf("the body", [
   ["requests", deferred(readPipeline)],
   ["stmt", deferred(readStatement)],
   ["batch", deferred(readBatch)],
+  ["check_syntax", scalar],
 ]);
 const requestMembers = objectOf("a request", [
   ["type", wordOf("execute", "close", "batch", "sequence", "describe", "store_sql", "close_sql", "get_autocommit")],
@@ -101,7 +102,7 @@ export function parseHrana(
     const stored = new StoredTexts((known ?? newStream).texts);
     const members = json.peek() === openObject ? bodyMembers(json, stored) : json.skipValue();
     if (json.peek() >= 0) throw new NotJson();
-    const [baton, requests, stmt, batch] = members ?? refuse("the body must be an object");
+    const [baton, requests, stmt, batch, checksSyntax] = members ?? refuse("the body must be an object");
     const stream = known ?? (isMissing(baton) ? newStream : streamOf(asText(baton, "baton")));
     // In the JSON, the baton may come after requests that use its stored SQL, so parse again.
     if (known === null && stream.texts.size > 0) return parseHrana(form, bytes, stream, memory, sharers);
@@ -109,7 +110,8 @@ export function parseHrana(
       form === "pipeline"
         ? (requests?.() ?? refuse("requests must be a list"))
         : onlyRequest(form, stmt, batch, stream);
-    return done({ form, stream, requests: list, statements: new StatementsOf(list, count), isClosed, texts });
+    const statements = new StatementsOf(list, count);
+    return done({ form, stream, requests: list, statements, checksSyntax: checksSyntax === true, isClosed, texts });
   } catch (error) {
     if (error instanceof InvalidBodyError) return failed(error.message);
     if (error instanceof NotJson) return failed("the body is not JSON in UTF-8");

@@ -68,6 +68,8 @@ export interface BatchPart {
   readonly statements: Statements;
   /** The error of a request that can't run; null if it can. */
   readonly fault: string | null;
+  /** True if its own request has asked for `transaction`. */
+  readonly isTransaction?: boolean;
   /** True if `fault` is a crash or an abort of SQLite in an earlier run. */
   readonly hasCrashed?: boolean;
 }
@@ -106,6 +108,8 @@ export interface HranaBody {
   readonly requests: Iterable<HranaRequest>;
   /** The SQL of all requests that run any. */
   readonly statements: Statements;
+  /** True if a batch runs none of its steps when one of them is malformed, as for `POST /`. */
+  readonly checksSyntax: boolean;
   /** True if the last request closes the stream. */
   readonly isClosed: boolean;
   /** The stream's state before the requests. */

@@ -3,6 +3,7 @@
 export { foldCase } from "../../base/names/mod.ts";
 export { type BodyStatement, withExplainArguments } from "./explain-arguments.ts";
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
+export { placeholderCount } from "./placeholders.ts";
 export { failFunction, RebuildGuard } from "./rebuild-guard.ts";
 export {
   hasAutoincrement,

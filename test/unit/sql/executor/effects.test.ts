@@ -30,7 +30,12 @@ test.each([
     ["BEGIN", fitting, tooLarge, "INSERT INTO child VALUES(2)", "COMMIT"],
     0,
   ],
-  ["the transaction commits without the statement", ["BEGIN", fitting, tooLarge, "COMMIT"], 1],
+  ["the error fails the transaction", ["BEGIN", fitting, tooLarge, "COMMIT"], 0],
+  [
+    "the transaction commits without the statement",
+    ["BEGIN", fitting, "SAVEPOINT s", tooLarge, "ROLLBACK TO s", "COMMIT"],
+    1,
+  ],
   [
     "a write precedes a transaction that is rolled back",
     [fitting, "BEGIN", tooLarge, "INSERT OR ROLLBACK INTO parent VALUES(1, '')"],

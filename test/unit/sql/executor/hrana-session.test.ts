@@ -164,11 +164,13 @@ test("rqlite-style requests inside a transaction follow rqlite's rules for param
   client.send(["BEGIN"]);
   const inserts = [
     ["INSERT INTO foo(name, data) VALUES (:name, $data)", { data: 1.5, name: "é" }],
-    ["INSERT INTO foo(name, data) VALUES (?, ?) RETURNING name", "b", [0, 255], "surplus"],
+    ["INSERT INTO foo(name, data) VALUES (?, ?) RETURNING name", "b", [0, 255]],
     ["INSERT INTO foo(name) VALUES (?)", null],
     "INSERT INTO foo(id, name) VALUES (1, 'c')",
     "SELECT 1",
   ];
+  const unfit = ["UPDATE foo SET name = ?", ["UPDATE foo SET name = ?", "a", 1]];
+  expect(client.call("execute", unfit)).toMatch(/not enough args.*too many args/);
   expect(client.call("execute", inserts)).toBe(
     '{"results":[{"last_insert_id":1,"rows_affected":1},{"columns":["name"],"types":["text"],"values":[["b"]]},' +
       '{"last_insert_id":3,"rows_affected":1},{"error":"UNIQUE constraint failed: foo.id"},' +

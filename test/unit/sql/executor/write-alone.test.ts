@@ -43,17 +43,6 @@ describe("explicit transactions in a request that runs outside a group commit", 
     expect(made.reader.inTransaction).toBe(false);
   });
 
-  test("an error in a multi-statement string rolls back only a transaction begun in that string", () => {
-    const made = database();
-    expect(
-      made.execute(["BEGIN; INSERT INTO t VALUES(1, 1); INSERT INTO t VALUES(1, 1)", "INSERT INTO t VALUES(2, 2)"]),
-    ).toBe(entries(duplicate, inserted(2)));
-    expect(made.execute(["BEGIN", "INSERT INTO t VALUES(2, 2)", "INSERT INTO t VALUES(3, 3)", "COMMIT"])).toContain(
-      duplicate,
-    );
-    expect(rows(made)).toBe('"2,3"');
-  });
-
   test("BEGIN, COMMIT or ROLLBACK inside a ?transaction request causes a transaction error", () => {
     const made = database();
     const options = { transaction: true };
@@ -120,10 +109,10 @@ describe("a write whose RETURNING rows can't be encoded as JSON", () => {
     ).toContain("UNIQUE constraint failed");
   });
 
-  test("an explicit transaction continues after a write whose RETURNING rows can't be encoded", () => {
+  test("an explicit transaction is rolled back after a write whose RETURNING rows can't be encoded", () => {
     const made = database(false, makeD);
     made.execute(["BEGIN", "INSERT INTO t VALUES(1, 1)", ...late.slice(0, 1), "INSERT INTO t VALUES(2, 2)", "COMMIT"]);
-    expect(rows(made)).toBe('"1,2"');
+    expect(rows(made)).toBe("null");
     expect(rows(made, "SELECT count(*) FROM d")).toBe("0");
   });
 

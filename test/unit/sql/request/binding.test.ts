@@ -47,9 +47,23 @@ describe("parameter binding", () => {
       ["SELECT ?, :name", 1, { nme: 2 }],
       String.raw`no parameter has the name \"nme\", and :name has no value`,
     ],
-    ["uses NULL for a missing name if no value is left unmatched", ["SELECT :v, :w", { v: 1 }, { v: 2 }], "[2,null]"],
+    ["rejects a placeholder whose name has no value", ["SELECT :v, :w", { v: 1 }, { v: 2 }], ":w has no value"],
+    ["ignores names that no placeholder has", ["SELECT :v", { a: 0, v: 1, z: 2 }], "[1]"],
+    ["ignores names beside positional values", ["SELECT ?", 1, { a: 0 }], "[1]"],
     ["treats a value with an empty name as positional", ["SELECT ?, :v", { "": 7, v: 8 }], "[7,8]"],
-    ["ignores surplus values", ["SELECT ?", 1, 2, 3], "[1]"],
+    ["rejects surplus values", ["SELECT ?", 1, 2, 3], "too many args to execute query: want 1 got 3"],
+    ["rejects a value without any placeholder", ["SELECT '?' -- ?", 1], "too many args to execute query: want 0 got 1"],
+    ["rejects a surplus value after names", ["SELECT :v", { v: 1 }, 2], "too many args to execute query: want 1 got 2"],
+    [
+      "rejects a positional value whose place a name takes",
+      ["SELECT :v", 2, { v: 1 }],
+      ":v has a value both by name and by position",
+    ],
+    [
+      "counts repeated and numbered placeholders as SQLite does, in each statement of a script",
+      ["SELECT :a, :a, ?3, '?', ? /* ; ? */; SELECT :a, ?1, ? AS \"?\";; -- ?", 1, 2, 3, 4, 5, 6],
+      "[5,5,6]",
+    ],
     ["rejects too few values", ["SELECT ?, ?", 1], "not enough args to execute query: want 2 got 1"],
     [
       "rejects a query with a placeholder and no values",
@@ -71,7 +85,7 @@ describe("parameter binding", () => {
     [
       "rejects too few values for the last statement of a script",
       ["SELECT ?; SELECT ?, ?", 1, 2],
-      "not enough args to execute query: want 2 got 1",
+      "not enough args to execute query: want 3 got 2",
     ],
     [
       "rejects too few values for an earlier statement of a script",
@@ -80,8 +94,8 @@ describe("parameter binding", () => {
     ],
     ["shares named values among the statements of a script", ["SELECT :v; SELECT :v", { v: 1, w: 2 }], "[1]"],
     [
-      "prefers the later of two values with the same name in a script",
-      ["SELECT ?, ?; SELECT ?, :v", 0, { v: 1 }, 2, 3, { v: 9 }],
+      "gives each statement of a script its own value of a repeated name",
+      ["SELECT ?, :v; SELECT ?, :v", 0, { v: 1 }, 2, { v: 9 }],
       "[2,9]",
     ],
   ])("parameter binding %s", (_name, statement, shown) => {
@@ -90,7 +104,7 @@ describe("parameter binding", () => {
 
   test("a cached statement doesn't reuse the parameter values of its previous run", () => {
     expect(row("SELECT :a AS x, ? AS y", 1, 2)).toBe("[1,2]");
-    expect(row("SELECT :a AS x, ? AS y", { a: 1 }, { a: 3 })).toBe("[3,null]");
+    expect(row("SELECT :a AS x, ? AS y", { a: 1 }, { a: 3 })).toBe("parameter 2 has no value");
   });
 
   test("a statement binds very long strings and 2,000 parameters", () => {
@@ -109,30 +123,38 @@ describe("parameter binding in writes", () => {
   const insert = "INSERT INTO t VALUES(?, ?, :v)";
   const last = (): string => row("SELECT a, b, c FROM t ORDER BY rowid DESC LIMIT 1");
 
-  test("a write without a parameter list runs with all parameters NULL", () => {
-    expect(database.execute([insert])).toContain("rows_affected");
-    expect(last()).toBe("[null,null,null]");
-    expect(database.execute([[insert]])).toContain("rows_affected");
-    expect(database.execute([[insert, {}]])).toContain("rows_affected");
-    expect(database.request([insert])).toContain("rows_affected");
+  const count = (): string => row("SELECT count(*) FROM t");
+
+  test.each<[name: string, statement: unknown, error: string]>([
+    ["no list of values", insert, "not enough args to execute query: want 3 got 0"],
+    ["an empty object", [insert, {}], "want 3 got 0"],
+    ["no values and RETURNING", `${insert} RETURNING a`, "want 3 got 0"],
+    ["a misspelled name and a comment", [`${insert}; -- c`, 1, 2, { w: 3 }], ":v has no value"],
+    ["a value too many", [insert, 1, 2, 3, 4], "too many args to execute query: want 3 got 4"],
+    ["too few values for its last statement", [`${insert}; ${insert}`, 1, 2, 3, 4], "want 6 got 4"],
+    ["too many values for its statements", [`${insert}; ${insert}`, 1, 2, 3, 4, 5, 6, 7], "want 6 got 7"],
+  ])("a write with %s fails and changes nothing", (_name, statement, error) => {
+    const before = count();
+    expect(database.execute([statement])).toContain(error);
+    expect(database.request([statement])).toContain(error);
+    expect(database.inGroup("execute", [statement])).toContain(error);
+    expect(count()).toBe(before);
   });
 
-  test("a statement without a parameter list fails if it has db_timeout, has RETURNING or is a read", () => {
-    const error = "not enough args to execute query: want 3 got 0";
-    expect(database.execute([insert], { dbTimeoutMs: 1000 })).toContain(error);
-    expect(database.execute([`${insert} RETURNING a`])).toContain(error);
-    expect(database.request(["SELECT ?", insert])).toContain("want 1 got 0");
+  test("a load fails at a placeholder", () => {
+    const before = count();
+    expect(database.write("load", `BEGIN; INSERT INTO t VALUES(1, 2, 3); ${insert}; COMMIT`)).toContain("want 3 got 0");
+    expect(count()).toBe(before);
   });
 
-  test("the 'not enough args' error of a multi-statement write reports the length of the whole parameter list", () => {
-    expect(database.execute([[`${insert}; INSERT INTO t VALUES(?, ?, ?)`, 1, 2, 3, 4]])).toContain("want 3 got 4");
-    expect(last()).toBe("[1,2,3]");
+  test("EXPLAIN needs no values", () => {
+    expect(database.execute([`EXPLAIN ${insert}`])).not.toContain("error");
+    expect(database.request(["EXPLAIN QUERY PLAN SELECT * FROM t WHERE a = ?"])).toContain("SCAN t");
   });
 
   test("each statement of a multi-statement write consumes its own positional parameters", () => {
-    expect(database.execute([[`${insert}; INSERT INTO t VALUES(?, :w, ?)`, 1, 2, 3, 4, 5, 6, { w: "w" }]])).toContain(
-      "affected",
-    );
-    expect(last()).toBe('[4,"w",6]');
+    const script = `${insert}; CREATE TABLE later(a); INSERT INTO later VALUES(?); INSERT INTO t VALUES(?, :w, ?)`;
+    expect(database.execute([[script, 1, 2, 3, 4, 5, { w: "w" }, 6]])).toContain("affected");
+    expect(last()).toBe('[5,"w",6]');
   });
 });

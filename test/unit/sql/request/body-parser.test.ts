@@ -42,6 +42,8 @@ const bytes = (...parts: (string | number)[]): Uint8Array =>
   Uint8Array.from(parts.flatMap((part) => (typeof part === "number" ? [part] : [...encoder.encode(part)])));
 
 describe("the request body parser", () => {
+  const moreFollows = "invalid JSON body: more follows the array of statements, so put them all into one";
+
   test.each<[body: string, shown: readonly Shown[]]>([
     ['["A"]', ["A"]],
     ['[""]', [""]],
@@ -50,8 +52,7 @@ describe("the request body parser", () => {
     ['\ufeff["A"]', ["A"]],
     ['["A",["B",1],"C"]', ["A", ["B", { int: "1" }], "C"]],
     ['[["A"]]', ["A"]],
-    ['["A"] junk', ["A"]],
-    ['["A"]["B"]', ["A"]],
+    ['["A"] \r\n\t', ["A"]],
     [String.raw`["\"\\\/\b\f\n\r\t\u0041\u00e9\ud83d\ude00"]`, ['"\\/\b\f\n\r\tAé😀']],
     [String.raw`["a\ud800b\udc00\ud800\ud800c"]`, ["a\ufffdb\ufffd\ufffd\ufffdc"]],
     [String.raw`["\ud800\u0041"]`, ["\ufffdA"]],
@@ -78,7 +79,11 @@ describe("the request body parser", () => {
     ["[", "invalid JSON body"],
     ["[}", "invalid JSON body"],
     ["[]", "no statements"],
-    ["[ ] x", "no statements"],
+    ["[ ] x", moreFollows],
+    ['["A"] junk', moreFollows],
+    ['["A"]\n["B"]\n', moreFollows],
+    ['["A"]]', moreFollows],
+    ['["A"]\0', moreFollows],
     ["[,]", "invalid JSON body"],
     ["[1", "invalid request"],
     ["[1]", "invalid request"],
