@@ -1,3 +1,4 @@
+import { eachToken, type Token, wordOf } from "./tokens.ts";
 import type { WordReader } from "./word-reader.ts";
 
 const verbs = ["insert", "replace", "update", "delete", "create", "drop", "alter"] as const;
@@ -31,6 +32,29 @@ export function readTableStatement(words: WordReader): TableStatement | null {
   }
   const [schema, table] = qualifiedName(words);
   return { verb: verb === "replace" ? "insert" : verb, schema: isTemporary ? "temp" : schema, table };
+}
+
+/** A `DROP TABLE` or an `ALTER TABLE`, with its names as they are written. */
+export type TableDefinitionChange =
+  | { readonly type: "drop" | "alter"; readonly table: Token }
+  | { readonly type: "rename"; readonly table: Token; readonly newName: Token };
+
+/** The length of `ALTER TABLE main.a RENAME TO b`. */
+const renameTokens = 8;
+
+/** Reads a statement that SQLite has accepted. Returns null unless it drops or alters a table. */
+export function readDefinitionChange(sql: string): TableDefinitionChange | null {
+  const tokens: Token[] = [];
+  for (const token of eachToken(sql)) if (token.text !== ";" && tokens.push(token) === renameTokens) break;
+  const words = tokens.map(wordOf);
+  const [verb, kind] = words;
+  if ((verb !== "drop" && verb !== "alter") || kind !== "table") return null;
+  let at = words[2] === "if" && words[3] === "exists" ? 4 : 2;
+  if (words[at + 1] === ".") at += 2;
+  const table = tokens[at];
+  const newName = words[at + 1] === "rename" && words[at + 2] === "to" ? tokens[at + 3] : undefined;
+  if (table === undefined) return null;
+  return newName === undefined ? { type: verb, table } : { type: "rename", table, newName };
 }
 
 /** Whether it names the table of AUTOINCREMENT counters or one of statistics, which dumps treat like the user's tables. */
