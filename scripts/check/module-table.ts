@@ -404,7 +404,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "base/schema", "base/streams", "ports", "backup/age", "backup/objects"],
     types: ["metrics", "service"],
   },
-  cdc: { modules: ["base", "base/schema", "ports", "sql/results", "storage/rows"], types: ["service"] },
+  cdc: { modules: ["base", "base/schema", "ports", "sql/results", "storage/rows", "sql/words"], types: ["service"] },
   "api/http": {
     modules: ["base", "base/streams", "ports", "metrics", "auth", "sql/results", "service"],
     packages: ["hono"],
@@ -490,6 +490,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cdc",
       "service",
       "sql/statistics",
+      "sql/words",
     ],
     types: [
       "cluster/identity",
