@@ -30,7 +30,13 @@ export {
   type TransactionMode,
   type TransactionVerb,
 } from "./statement-words.ts";
-export { isOnSqliteTable, qualifiedName, readTableStatement, type TableStatement } from "./table-statement.ts";
+export {
+  isOnSqliteTable,
+  qualifiedName,
+  readDefinitionChange,
+  readTableStatement,
+  type TableStatement,
+} from "./table-statement.ts";
 export {
   beginsWith,
   codeOf,
