@@ -120,15 +120,10 @@ export class PlainSqlite {
     throw new Error(capi.sqlite3_errmsg(this.#pointer));
   }
 
-  /** JSON has no infinity, so such a value fails its statement, which is rolled back (docs/reference/rqlite.md). */
   #real(pointer: StatementPointer, column: number): string {
-    const { capi } = this.#sqlite;
-    const value = capi.sqlite3_column_double(pointer, column);
-    if (Number.isFinite(value)) return Object.is(value, -0) ? "-0" : String(value);
-    // SQLite rolls back an interrupted write at its next step.
-    capi.sqlite3_interrupt(this.#pointer);
-    capi.sqlite3_step(pointer);
-    throw new Error(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
+    const value = this.#sqlite.capi.sqlite3_column_double(pointer, column);
+    if (!Number.isFinite(value)) return `"${value}"`;
+    return Object.is(value, -0) ? "-0" : String(value);
   }
 
   #rows(statement: PreparedStatement, pointer: StatementPointer): string {
@@ -183,7 +178,7 @@ export class PlainSqlite {
       for (const row of rows) {
         const value = row[column];
         if (!(value instanceof Uint8Array)) continue;
-        const isText = type === "" ? !isBinary && isUtf8(value) : textLike.test(type);
+        const isText = (type === "" || textLike.test(type)) && !isBinary && isUtf8(value);
         row[column] = isText ? string(decodeBytes(value)) : `"${Buffer.from(value).toString("base64")}"`;
       }
     }

@@ -141,7 +141,7 @@ export const goldenCases: readonly GoldenCase[] = [
     `{"results":[{"columns":["x"],"types":["text"],"values":[["a\\u003cb\\u003e\\u0026c"]]}]}`,
   ),
   query("25", ["SELECT 1e21, 1.0, 9223372036854775807"], /"values":\[\[1e\+21,1,9223372036854775807\]\]/),
-  query("26", ["SELECT 9e999"], `{"results":[{"error":"json: unsupported value: +Inf"}]}`),
+  query("26", ["SELECT 9e999"], `{"results":[{"columns":["9e999"],"types":["real"],"values":[["Infinity"]]}]}`),
   query(
     "27",
     ["SELECT x'53514C697465'"],

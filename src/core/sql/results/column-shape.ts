@@ -10,10 +10,8 @@ export const Encoding = {
   boolean: 1,
   /** INTEGER and TEXT are written as times. */
   time: 2,
-  /** A BLOB is written as a string. */
-  textLike: 3,
   /** A BLOB is written as a string if it is UTF-8, unless the column has only binary data (`UntypedBlobs`). */
-  untyped: 4,
+  textLike: 3,
 } as const;
 
 /** A column's type: as declared, or inferred from the first row. */
@@ -25,7 +23,7 @@ export interface ColumnType {
 }
 
 const encoder = new TextEncoder();
-const textLike = /^(?:text$|json$|varchar|varying character|nchar|native character|nvarchar|clob)/;
+const textLike = /^(?:$|text$|json$|varchar|varying character|nchar|native character|nvarchar|clob)/;
 /** Cache of types by declared name. Schemas use few; the cache is cleared when it reaches its limit. */
 const known = new Map<string, ColumnType>();
 const knownMax = 256;
@@ -42,14 +40,13 @@ function columnType(declared: string): ColumnType {
 }
 
 function encodingOf(name: string): number {
-  if (name === "") return Encoding.untyped;
   if (name === "boolean") return Encoding.boolean;
   if (name === "date" || name === "datetime" || name === "timestamp") return Encoding.time;
   return textLike.test(name) ? Encoding.textLike : Encoding.plain;
 }
 
 const untyped = columnType("");
-const inferredType = (name: string): ColumnType => ({ ...columnType(name), encoding: Encoding.untyped });
+const inferredType = (name: string): ColumnType => ({ ...columnType(name), encoding: Encoding.textLike });
 /** The inferred type of a column whose first value is a BLOB. As in rqlite it is text, unless `RowsWriter` finds only binary data. */
 export const textOrBlob = inferredType("text");
 export const blobType = inferredType("blob");
@@ -75,6 +72,7 @@ export class ColumnShape {
   readonly types: ColumnType[] = [];
   /** JSON with names and types, which starts each result; null until first written. */
   head: Uint8Array | null = null;
+  readonly #areAllTyped: boolean;
 
   constructor(statement: SqlStatement, qualify: boolean) {
     this.count = statement.columnCount();
@@ -83,14 +81,12 @@ export class ColumnShape {
       const declared = statement.columnDeclaredType(column) ?? "";
       this.types.push(declared === "" ? untyped : columnType(declared));
     }
+    this.#areAllTyped = !this.types.includes(untyped);
   }
 
   /** True if the shape is the same for each run of the statement, whatever rows it returns. */
   get isCacheable(): boolean {
-    return (
-      this.types.every(({ encoding }) => encoding !== Encoding.untyped) &&
-      this.names.reduce((sum, { length }) => sum + length, 0) <= cacheableBytesMax
-    );
+    return this.#areAllTyped && this.names.reduce((sum, { length }) => sum + length, 0) <= cacheableBytesMax;
   }
 
   /** Sets the missing types by the values of the first row. */

@@ -13,7 +13,6 @@ import { heldBytesMax, UntypedBlobs } from "./untyped-blobs.ts";
 const tooBig = plainFailure("string or blob too big");
 const resultTooBig = plainFailure("result too big");
 const noMemory = plainFailure(outOfMemory);
-const infinite = (value: number): Failure => plainFailure(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
 /** Initial size of the buffer for names and types. Most fit. */
 const headBytes = 256;
 const nothing = new Uint8Array(0);
@@ -212,7 +211,7 @@ export class RowsWriter implements ResultSink {
         const value = statement.columnNumber(column);
         if (exact) output.exactReal(value);
         else if (Number.isFinite(value)) output.real(value);
-        else return infinite(value);
+        else output.ascii(`"${value}"`);
         return null;
       }
       case StorageClass.text:
@@ -231,7 +230,7 @@ export class RowsWriter implements ResultSink {
   #text(statement: SqlStatement, column: number, encoding: number): Failure | null {
     const { memory, start, length } = statement.columnSpan(column);
     const end = start + length;
-    if (encoding === Encoding.untyped) this.#blobs.note(column, "text");
+    if (encoding === Encoding.textLike) this.#blobs.note(column, "text");
     this.#blobs.beforeValue(length);
     if (this.#isTooLong(length)) return this.#start("text", memory.subarray(start, end));
     const isTime = encoding === Encoding.time && !this.#options.exact;
@@ -243,12 +242,12 @@ export class RowsWriter implements ResultSink {
   #blob(bytes: Uint8Array, column: number, encoding: number): boolean {
     const output = this.#output;
     if (this.#options.exact) return output.exactBlob(bytes);
-    if (encoding === Encoding.untyped) {
+    if (encoding === Encoding.textLike) {
       if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
       this.#blobs.note(column, "binary");
     }
     this.#blobs.beforeValue(bytes.length);
-    return encoding === Encoding.textLike ? output.string(bytes) : this.#binary(bytes);
+    return this.#binary(bytes);
   }
 
   #binary(bytes: Uint8Array): boolean {

@@ -40,11 +40,11 @@ test("random untyped columns are encoded identically when streamed, buffered, af
     const rows = Array.from({ length }, (_, row) => `(${columns.map((column) => literalOf(column[row] ?? null))})`);
     const insert = `INSERT INTO t VALUES ${rows} RETURNING *`;
     const [, returned] = JSON.parse(database.write("request", ["DELETE FROM t", insert], options)).results;
-    const body = bodyOf(["SELECT x'41', x'ff', 1e999", "SELECT * FROM t", "SELECT * FROM t"]);
+    const body = bodyOf(["VALUES(x'41', x'ff'), (x'41', json('{'))", "SELECT * FROM t", "SELECT * FROM t"]);
     const answer = database.read("query", body, options, 1);
     expect(answer).toBe(database.read("query", body, options));
     const [failed, ...results] = JSON.parse(answer).results;
-    expect(failed.error).toContain("Inf");
+    expect(failed.error).toContain("malformed JSON");
     for (const result of [...results, returned]) {
       const found = Object.values(result.types).map((type, column) => ({
         isBlob: type === "blob",

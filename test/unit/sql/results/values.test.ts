@@ -61,7 +61,7 @@ describe("values by storage class and declared type", () => {
     ["jsonb", "x'41'", '"QQ=="'],
     ["string", "x'41'", '"QQ=="'],
     ["date", "x'41'", '"QQ=="'],
-    ["text", "x'41ff'", String.raw`"A\ufffd"`],
+    ["text", "x'41ff'", '"Qf8="'],
     ["json", "x'41'", '"A"'],
     ["VARCHAR(36)", "x'41'", '"A"'],
     ["varying character(5)", "x'41'", '"A"'],
@@ -75,24 +75,30 @@ describe("values by storage class and declared type", () => {
     expect(value(type, literal)).toBe(json);
   });
 
-  test("?blob_array returns BLOBs as arrays of bytes, except in TEXT columns", () => {
+  test("?blob_array returns BLOBs as arrays of bytes, except UTF-8 in TEXT columns", () => {
     expect(value("blob", "x'00ff'", { blobArray: true })).toBe("[0,255]");
     expect(value("blob", "x''", { blobArray: true })).toBe("[]");
     expect(value("text", "x'41'", { blobArray: true })).toBe('"A"');
+    expect(value("text", "x'41ff'", { blobArray: true })).toBe("[65,255]");
+  });
+
+  test("a TEXT column with binary data and no text has all of its BLOBs in base64", () => {
+    database.execute(["CREATE TABLE hashes(hash TEXT)", "INSERT INTO hashes VALUES(x'41'), (x'ff')"]);
+    expect(entry("SELECT * FROM hashes")).toContain('"types":["text"],"values":[["QQ=="],["/w=="]]');
+    database.execute(["INSERT INTO hashes VALUES('B')"]);
+    expect(entry("SELECT * FROM hashes")).toContain('[["A"],["/w=="],["B"]]');
   });
 
   test("a query result preserves NUL, quotes, backslashes and characters outside the BMP", () => {
     expect(database.query([["SELECT ? AS x", 'a\u0000b"\\😀']])).toContain('[["a\\u0000b\\"\\\\😀"]]');
   });
 
-  test("an infinite REAL in a result fails its statement, and undoes its write", () => {
-    const error = (sign: string) => `{"error":"json: unsupported value: ${sign}Inf"}`;
-    expect(database.query(["SELECT 9e999", "SELECT 1"])).toMatch(/^\{"results":\[\{"error":.*\+Inf"\},\{"columns"/);
-    expect(database.query(["SELECT -9e999"], { associative: true })).toContain(error("-").slice(1, -1));
+  test("an infinite REAL is returned as a string", () => {
+    expect(entry("SELECT 9e999, -9e999")).toContain('"types":["real","real"],"values":[["Infinity","-Infinity"]]');
     expect(database.execute(["CREATE TABLE inf(x)", "INSERT INTO inf VALUES(9e999) RETURNING x"])).toContain(
-      error("+").slice(1, -1),
+      '[["Infinity"]]',
     );
-    expect(entry("SELECT count(*) FROM inf")).toContain("[[0]]");
+    expect(entry("SELECT count(*) FROM inf")).toContain("[[1]]");
   });
 });
 
