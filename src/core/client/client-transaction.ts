@@ -1,4 +1,3 @@
-import { plainMessage } from "../base/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { beginsWith } from "../sql/words/mod.ts";
@@ -26,6 +25,7 @@ import {
   type Sql,
   type StreamRequest,
   splitCall,
+  statementFailure,
   type Transaction,
   type TransactionAttempt,
   untilAborted,
@@ -217,7 +217,10 @@ export class ClientTransaction implements Transaction {
     // Some errors roll back the whole transaction (ON CONFLICT ROLLBACK), and the application may catch them and go on.
     if (result.type === "error" && !this.#isOpen)
       this.#lost ??= {
-        error: failure("TRANSACTION_CLOSED", `an error has ended the transaction: ${plainMessage(result.error)}`),
+        error: failure(
+          "TRANSACTION_CLOSED",
+          `an error has ended the transaction: ${statementFailure(result.error).message}`,
+        ),
       };
     return resultOf(response);
   }

@@ -141,7 +141,7 @@ export class HeldLeases {
         isHeld();
         return signal;
       },
-      guard: sql`INSERT INTO quolite_leases(ttl_ms) SELECT NULL WHERE NOT EXISTS (SELECT 1 FROM quolite_leases WHERE id = ${id})`,
+      guard: sql`INSERT OR ROLLBACK INTO quolite_leases(ttl_ms) SELECT NULL WHERE NOT EXISTS (SELECT 1 FROM quolite_leases WHERE id = ${id})`,
       release,
       [asyncDispose]: release,
     };

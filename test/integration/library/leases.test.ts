@@ -128,6 +128,25 @@ describe.concurrent("leases", () => {
     },
   );
 
+  test.each(["deferred", "immediate", "concurrent", "parallel"] as const)(
+    "a %s transaction commits nothing after its application has caught LEASE_LOST",
+    async (mode) => {
+      const local = await node.databases.create(`caught-${mode}`);
+      await local.exec("CREATE TABLE t(x)");
+      const lock = await local.lock("a");
+      await lock.release();
+      for (const db of [local, (await remote(`caught-${mode}`))[0]]) {
+        const work = db.transaction(async (tx) => {
+          await tx.execute("INSERT INTO t VALUES(1)");
+          await expectCode(tx.execute(lock.guard), "LEASE_LOST");
+          await expectCode(tx.execute("INSERT INTO t VALUES(2)"), "TRANSACTION_CLOSED");
+        }, mode);
+        await expect(work).rejects.toThrow("the lease of this guard has ended");
+      }
+      expect(await local.query("SELECT * FROM t")).toEqual([]);
+    },
+  );
+
   test.each(["deferred", "concurrent", "parallel"] as const)(
     "a lease guard protects the writes of a %s transaction until its commit",
     async (mode) => {
