@@ -52,23 +52,34 @@ export class KeptPragmas {
 
   /** Runs SQL through `send`, and keeps its settings if it has nothing but PRAGMAs. Otherwise they end with the call. */
   run<T>(sql: string, link: Link, database: string | undefined, send: (sql: string) => Promise<T>): Promise<T> {
-    const texts = hasPragma(sql) ? statementRanges(sql).map((range) => sql.slice(...range)) : [];
-    const statements = texts.map((text) => readStatement(encoder.encode(text)));
-    const names = statements.map((words) =>
-      words.type === "pragma" && words.argument !== null && lastingPragmas.includes(words.name) ? words.name : null,
-    );
-    if (statements.some(({ type }) => type !== "pragma") || names.every((name) => name === null)) return send(sql);
-    // A node would warn about them, and 0.2.0 refuses them. SQLite ignores the unknown PRAGMA that takes their place.
-    return send(texts.map((text, at) => (names[at] === null ? text : "PRAGMA kept")).join(";")).then(async (result) => {
-      const kept = texts.filter((_, at) => names[at] !== null);
-      const requests = [...kept.map((text) => encodeExecution(text, [], false)), readBack];
-      // SQLite judges their syntax and their values.
-      const { results } = await link.send<{ results: PipelineResponse["results"][0][] }>({ requests }, null);
-      const read = results.map((outcome) => resultOf({ baton: null, results: [outcome] })).at(-1);
-      const values = { ...this.#values.get(database ?? "") };
-      for (const name of names) if (name !== null) values[name] = read !== undefined && rowsOf(read)[0]?.[name] === 1;
-      this.#values.set(database ?? "", values);
-      return result;
-    });
+    const statements = statementsOf(sql);
+    if (statements.some(({ isPragma }) => !isPragma) || statements.every(({ name }) => name === null)) return send(sql);
+    // A node would warn about them. SQLite ignores the unknown PRAGMA that takes their place.
+    const others = statements.map(({ text, name }) => (name === null ? text : "PRAGMA kept"));
+    return send(others.join(";")).then((result) => this.keep(sql, link, database).then(() => result));
   }
+
+  /** Keeps the settings that a script makes, without running its other statements. */
+  async keep(sql: string, link: Link, database = ""): Promise<void> {
+    const kept = statementsOf(sql).filter(({ name }) => name !== null);
+    if (kept.length === 0) return;
+    const requests = [...kept.map(({ text }) => encodeExecution(text, [], false)), readBack];
+    // SQLite judges their syntax and their values.
+    const { results } = await link.send<{ results: PipelineResponse["results"][0][] }>({ requests }, null);
+    const read = results.map((outcome) => resultOf({ baton: null, results: [outcome] })).at(-1);
+    const values = { ...this.#values.get(database) };
+    for (const { name } of kept) if (name !== null) values[name] = read !== undefined && rowsOf(read)[0]?.[name] === 1;
+    this.#values.set(database, values);
+  }
+}
+
+/** Splits a script if it has a PRAGMA. `name` is the lasting setting that a statement changes. */
+function statementsOf(sql: string): readonly { text: string; isPragma: boolean; name: string | null }[] {
+  return (hasPragma(sql) ? statementRanges(sql) : []).map((range) => {
+    const text = sql.slice(...range);
+    const words = readStatement(encoder.encode(text));
+    const isPragma = words.type === "pragma";
+    const isLasting = isPragma && words.argument !== null && lastingPragmas.includes(words.name);
+    return { text, isPragma, name: isLasting ? words.name : null };
+  });
 }

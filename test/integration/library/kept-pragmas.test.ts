@@ -154,3 +154,16 @@ test("the client omits connection PRAGMAs that can't affect a read, so that the 
   await db.query("SELECT 1");
   expect(bodies.at(-1)).not.toContain("baton");
 });
+
+test.each([undefined, "none"] as const)(
+  "the settings in a schema that also creates tables last, at the level %s",
+  async (level) => {
+    const node = await open({ memory: true });
+    const settings = "PRAGMA recursive_triggers = ON; PRAGMA case_sensitive_like = ON; PRAGMA legacy_alter_table = ON";
+    const script = `${settings}; ${schema}; PRAGMA legacy_alter_table = OFF`;
+    const db = await open({ url: "http://localhost:4001", fetch: node.fetch, schema: script, level });
+    onTestFinished(() => db.close().then(() => node.close()));
+    expect(await results(db, new Pool(db))).toEqual({ matches: [1], rows: [5] });
+    expect(await db.query("PRAGMA legacy_alter_table")).toEqual([{ legacy_alter_table: 0 }]);
+  },
+);
