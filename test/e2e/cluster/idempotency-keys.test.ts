@@ -77,6 +77,10 @@ describe("Idempotency-Key", () => {
         501,
         "transaction open",
       ],
+      ["/db/execute", [bump], "", 400, "is empty"],
+      ["/db/execute?queue", [bump], "", 400, "is empty"],
+      ["/db/import?table=refused&once=7", { a: 1 }, {}, 400, "expected"],
+      ["/v2/pipeline", { requests: [stmt(bump), stmt("CREATE TEMP TABLE s(x)")] }, "new", 501, "temporary objects"],
       ["/db/execute", { once: [7], request: [bump] }, {}, 400, "expected"],
     ] as const)
       for (const node of [leader, follower])
@@ -88,34 +92,65 @@ describe("Idempotency-Key", () => {
     expect(await count()).toBe(before);
   });
 
-  test("a request that can't honour an Idempotency-Key runs without it, and the response omits the header", async () => {
+  test("the requests of an open transaction need no key, and their responses omit the header", async () => {
     const { leader, follower } = await roles();
     for (const node of [leader, follower]) {
       const before = await count();
       const { tx } = JSON.parse((await post(node, "/db/transaction", {})).text);
-      const inTransaction = await post(node, `/db/execute?tx=${tx}&seq=1`, [bump], "ignored");
-      await post(node, `/db/transaction/commit?tx=${tx}&seq=2`, {}, "ignored");
-      const load = await fetch(`${node.url}/db/load`, {
-        method: "POST",
-        headers: { "idempotency-key": "k" },
-        body: bump,
-      });
-      const temporary = [stmt(bump), stmt("CREATE TEMP TABLE s(x)"), { type: "close" }];
-      const answers = [
-        inTransaction,
-        { status: load.status, key: load.headers.get("idempotency-key") },
-        await post(node, "/db/execute", [bump], ""),
-        await post(node, "/db/execute", [bump], "x".repeat(4097)),
-        await post(node, "/db/execute?queue&wait", [bump], "ignored"),
-        await post(node, "/v2/pipeline", { requests: temporary }, "ignored"),
-      ];
-      for (const answer of answers) expect(answer).toMatchObject({ status: 200, key: null });
-      expect(await count()).toBe(before + answers.length);
-      expect(node.server.output).toContain("an idempotency key is ignored with queue");
+      expect(await post(node, `/db/execute?tx=${tx}&seq=1`, [bump], "same")).toMatchObject({ status: 200, key: null });
+      await post(node, `/db/transaction/commit?tx=${tx}&seq=2`, {}, "same");
+      expect(await count()).toBe(before + 1);
     }
   });
 
-  test.each(["é", "x".repeat(300)])(
+  test("a first pipeline with a key can't commit after OR ROLLBACK has ended its transaction", async () => {
+    const { leader } = await roles();
+    await post(leader, "/db/execute", ["CREATE TABLE filled(a NOT NULL)"]);
+    const before = await count();
+    const requests = [stmt("BEGIN"), stmt("INSERT OR ROLLBACK INTO filled VALUES(NULL)"), stmt(bump)];
+    for (const node of shared.cluster.up) await post(node, "/v2/pipeline", { requests }, "after rollback");
+    expect(await count()).toBe(before);
+  });
+
+  test("a queued write with a key runs once, after the earlier ones, and is answered like them", async () => {
+    const { leader, follower } = await roles();
+    await post(follower, "/db/execute?queue", ["UPDATE counter SET n = 100"]);
+    const first = await post(follower, "/db/execute?queue", [bump], "queued");
+    expect(first).toMatchObject({ status: 200, key: "queued", isReplayed: false });
+    expect(JSON.parse(first.text)).toEqual({ results: [], sequence_number: expect.any(Number) });
+    expect(await post(leader, "/db/execute?queue&wait", [bump], "queued")).toMatchObject({ isReplayed: true });
+    const failing = await post(follower, "/db/execute?queue&transaction", [bump, "DELETE FROM nowhere"], "failing");
+    expect(JSON.parse(failing.text)).toMatchObject({ results: [], error: "no such table: nowhere" });
+    expect(await post(follower, "/db/execute?queue&wait", [], "barrier")).toMatchObject({ status: 200 });
+    expect(await count()).toBe(101);
+  });
+
+  test.each(["", "?db=acme"])("SQL for /db/load%s with a key runs once, but never passes for loaded", async (query) => {
+    const { leader, follower } = await roles();
+    const dump = `BEGIN; CREATE TABLE IF NOT EXISTS loaded(a); ${bump}; COMMIT;`;
+    const load = async (node: { url: string }, key: string) => {
+      const init = { method: "POST", headers: { "idempotency-key": key }, body: dump };
+      const response = await fetch(`${node.url}/db/load${query}`, init);
+      return [response.status, response.headers.has("idempotency-replayed"), await response.text()];
+    };
+    const before = await count(query);
+    const first = await load(follower, "dump");
+    expect(first).toEqual([200, false, expect.any(String)]);
+    for (const node of [leader, follower]) expect(await load(node, "dump")).toEqual([200, true, first[2]]);
+    await post(leader, `/db/execute${query}`, ["DROP TABLE loaded"]);
+    expect(await load(follower, "dump")).toEqual([422, false, expect.stringContaining("list of tables changed")]);
+    expect(await count(query)).toBe(before + 1);
+    expect(await load(follower, "dump again")).toEqual([200, false, expect.any(String)]);
+  });
+
+  test.each(["/db/load?db=acme", "/boot"])("a SQLite file for %s can't have a key", async (path) => {
+    const { leader } = await roles();
+    const body = await (await fetch(`${leader.url}/db/backup?db=acme`)).arrayBuffer();
+    const response = await fetch(leader.url + path, { method: "POST", headers: { "idempotency-key": "file" }, body });
+    expect([response.status, await response.text()]).toEqual([501, expect.stringContaining("leave the key out")]);
+  });
+
+  test.each(["é", "x".repeat(12_000)])(
     "a non-ASCII or very long idempotency key deduplicates requests (case %#)",
     async (key) => {
       const { follower } = await roles();
@@ -203,14 +238,6 @@ describe("Idempotency-Key", () => {
     await send();
     await ask(leader, "/db/load?db=bare", { method: "POST", body: "CREATE VIEW w AS SELECT 2" });
     expect(await send()).toMatchObject({ isReplayed: true });
-  });
-
-  test("/db/import ignores a ?once parameter that is not a valid idempotency key, as 0.2.0 did", async () => {
-    const { leader } = await roles();
-    const values = ["", "7", "true", '[""]', '["k",-1]'];
-    for (const value of values)
-      await ask(leader, `/db/import?table=unkeyed&once=${value}`, { method: "POST", body: "n\n1\n" });
-    expect(await numberOf(leader, "SELECT count(*) FROM unkeyed")).toBe(values.length);
   });
 
   test("a backup's schema can be loaded as SQL even though it includes the idempotency key table", async () => {

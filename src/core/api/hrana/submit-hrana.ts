@@ -62,14 +62,8 @@ export async function submitHrana(
   if (!access.ok) return access.error;
   return useBody(request, config.bodyBytesMax, bodyMemory, access.value.parameters.database, (body) => {
     if (body.ok) {
-      // The writer takes the body over, and `withIdempotencyKey` may have to send it again without the key.
       const respond = (idempotencyKey?: IdempotencyKey) =>
-        submit(
-          format,
-          idempotencyKey?.seq === null ? body.value.slice() : body.value,
-          idempotencyKey ? { idempotencyKey, ...access.value } : access.value,
-          context,
-        );
+        submit(format, body.value, idempotencyKey ? { idempotencyKey, ...access.value } : access.value, context);
       return withIdempotencyKey(request, body.value, context, respond, errorResponse);
     }
     if (body.error === "no-memory") return errorResponse(503, "too many requests in progress");
@@ -156,7 +150,9 @@ export async function submitBody(
   // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
   const options = protobufRows && idempotencyKey === undefined ? { ...query.options, protobufRows } : query.options;
   const level = parameters.readLevel;
-  const requestOptions = withKey({ ...query, options, level, redirect: false } as const, idempotencyKey);
+  // The library relies on this node having caught up after a linearizable read.
+  const terms = { ...query, options, level, mayUseLeader: false, redirect: false };
+  const requestOptions = withKey(terms, idempotencyKey);
   const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
   const sent = reply.type === "stream" ? { ...reply, body: untilRevoked(reply.body, { config, caller }) } : reply;

@@ -5,7 +5,7 @@ import { Logins } from "./logins.ts";
 import { Namespaces } from "./namespaces.ts";
 import { PageGuard } from "./page-guard.ts";
 import { RequestRecorder } from "./request-recorder.ts";
-import { Targets } from "./target.ts";
+import { type Target, Targets } from "./target.ts";
 import { unknownParameterLog } from "./unknown-parameters.ts";
 
 export interface Api {
@@ -17,11 +17,13 @@ export interface Api {
   readonly targets: Targets;
   readonly namespaces: Namespaces;
   readonly recorder: RequestRecorder;
+  /** Call for each request that was not refused. */
+  logIgnoredParameters(target: Target): void;
 }
 
 export function createApi(service: Service, config: HttpConfig): Api {
   const guard = new PageGuard(service, config);
-  const targets = new Targets(unknownParameterLog(config));
+  const targets = new Targets();
   return {
     service,
     config,
@@ -31,5 +33,6 @@ export function createApi(service: Service, config: HttpConfig): Api {
     targets,
     namespaces: new Namespaces(targets, config),
     recorder: new RequestRecorder(config),
+    logIgnoredParameters: unknownParameterLog(config),
   };
 }

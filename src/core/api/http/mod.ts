@@ -22,7 +22,7 @@ export {
   isAtOwnPort,
   type RouteContext,
 } from "./context.ts";
-export { ignoreKey, markReplay, replayed, withIdempotencyKey, withImportKey } from "./idempotency.ts";
+export { hasKeyHeader, markReplay, replayed, withIdempotencyKey, withImportKey } from "./idempotency.ts";
 export { parseJson } from "./json-body.ts";
 export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./json-text.ts";
 export { licenseText } from "./license-text.ts";

@@ -29,7 +29,7 @@ import {
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
-import { ignoreKey, markReplay, withIdempotencyKey } from "./idempotency.ts";
+import { markReplay, withIdempotencyKey } from "./idempotency.ts";
 import { writeJson } from "./json-text.ts";
 import {
   type ApiResponse,
@@ -179,27 +179,36 @@ export function bodyFormat(request: HttpRequest): "json" | "text" {
 /** Queues the statements of a body (`/db/execute?queue`). They run later, batched with other queued writes. */
 export function enqueueBody(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
-  ignoreKey(request, config, "with queue");
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
-    body.ok ? enqueue(body.value, startedMs, context) : invalidBodyResponse(body.error, config),
+    body.ok
+      ? withIdempotencyKey(request, body.value, context, (key) => enqueue(body.value, startedMs, context, key))
+      : invalidBodyResponse(body.error, config),
   );
 }
 
-async function enqueue(body: Bytes, startedMs: number, context: RouteContext): Promise<ApiResponse> {
+async function enqueue(
+  body: Bytes,
+  startedMs: number,
+  context: RouteContext,
+  idempotencyKey?: IdempotencyKey,
+): Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
-  const choice = choiceOf(parameters.requestOptions.execute.options);
-  const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
+  const { options } = parameters.requestOptions.execute;
+  const { transaction, isStrict = false } = options;
+  const call = { body, wait, transaction, isStrict, idempotencyKey, noleader, timeoutMs, ...choiceOf(options) };
+  const reply = await service.enqueue(call, caller);
   // Responding between two requests would wake the client for each response, which costs 10 % of the throughput with 64 clients on Node.
   await endOfTurn(config.timers);
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {
     case "queued": {
       const response = jsonResponse(emptyEnvelope(reply.error, elapsedMs, pretty, reply.sequenceNumber));
-      return reply.error === null ? response : { ...response, headers: codeHeader("FAILED") };
+      return markReplay(reply, reply.error === null ? response : { ...response, headers: codeHeader("FAILED") });
     }
     case "error":
+      if (idempotencyKey !== undefined) return failureResponse(reply, 500);
       return { status: 200, headers: codeHeader(reply.code), body: emptyEnvelope(reply.message, elapsedMs, pretty) };
     default:
       return refusalResponse(reply, context, { status: 503, message: protocolTexts.noLeader });

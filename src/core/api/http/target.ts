@@ -44,12 +44,6 @@ export class Targets {
   readonly #plain = new TargetCache();
   /** There may be a million database names, so their URLs get a separate cache, and the rest of the URL is parsed only once. */
   readonly #named = new TargetCache();
-  readonly #parsed: (target: Target) => void;
-
-  /** `parsed` is called for each URL that is not in the cache. */
-  constructor(parsed: (target: Target) => void = () => undefined) {
-    this.#parsed = parsed;
-  }
 
   /** `url` is absolute, as `Request.url` is. */
   read(url: string): Target {
@@ -58,20 +52,14 @@ export class Targets {
 
   #readNew(url: string): Target {
     const [start, head, name] = (url.includes("db=") || url.includes("/dev/") ? namedUrl.exec(url) : null) ?? [];
-    if (start === undefined || head === undefined || name === undefined) return this.#plain.keep(url, this.#parse(url));
+    if (start === undefined || head === undefined || name === undefined) return this.#plain.keep(url, parseTarget(url));
     const anyUrl = head + anyName + url.slice(start.length);
-    const any = this.#plain.get(anyUrl) ?? this.#plain.keep(anyUrl, this.#parse(anyUrl));
-    if (!any.parameters.ok || any.parameters.value.database !== anyName) return this.#parse(url);
+    const any = this.#plain.get(anyUrl) ?? this.#plain.keep(anyUrl, parseTarget(anyUrl));
+    if (!any.parameters.ok || any.parameters.value.database !== anyName) return parseTarget(url);
     const own = head.endsWith("/")
       ? { path: any.path.replace(`/dev/${anyName}/`, `/dev/${name}/`) }
       : { rawQuery: url.slice(url.indexOf("?") + 1).split("#", 1)[0] ?? "" };
     return this.#named.keep(url, { ...any, ...own, parameters: done(inDatabase(any.parameters.value, name, false)) });
-  }
-
-  #parse(url: string): Target {
-    const target = parseTarget(url);
-    this.#parsed(target);
-    return target;
   }
 }
 

@@ -71,13 +71,12 @@ const writeCount = jsonOf(object({ count: integer }));
 const ofOutbox = (...takes: readonly ParameterKey[]): Details => ({ takes, also: { 404: text, 501: text } });
 
 const toLeader = ["timeout", "redirect"] as const;
-const reading = ["level", "freshness", "freshness_strict", ...toLeader, "pretty"] as const;
-const ownRead = [...reading, "linearizable_timeout"] as const;
+const reading = ["level", "freshness", "freshness_strict", "linearizable_timeout", ...toLeader, "pretty"] as const;
 const values = ["associative", "blob_array", "exact", "rows_max", "value_max"] as const;
-const running = ["db", "transaction", "tx", "seq", "db_timeout", ...values, "raft_index", "timings"] as const;
+const running = ["db", "transaction", "tx", "seq", "db_timeout", "strict", ...values, "raft_index", "timings"] as const;
 const querying = [
   ...running,
-  ...ownRead,
+  ...reading,
   "qualify_columns",
   "fmt.rows",
   "separator.export",
@@ -160,7 +159,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       takes: ["db", "timings", "pretty"],
       body: reads,
     }),
-    "GET /db/tables": op("listTables", "List tables", json("Tables"), taking("db", "tables", "bytes", ...ownRead)),
+    "GET /db/tables": op("listTables", "List tables", json("Tables"), taking("db", "tables", "bytes", ...reading)),
     "GET /db/watch": op("watchQueries", "Stream query results, now and after each change", events(ref("Event")), {
       note: streamNote,
       takes: ["q.watch", ...watching],
@@ -220,7 +219,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     }),
     "POST /db/load": op("load", "Load a SQLite file or a dump", textOf("text/plain", { schema: loaded }), {
       note: "A file replaces the database. The response is JSON with the content type of text, as in rqlite. A statement that fails has the same response, but the status 400.",
-      takes: ["db.dump", "timings", "pretty", ...toLeader],
+      takes: ["db.dump", "timings", "pretty", ...toLeader, ...once],
       body: binary,
       also: { 409: text },
     }),
@@ -228,10 +227,10 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
   },
   databases: {
     "GET /databases": op("listDatabases", "List named databases in the order of their names", json("Databases"), {
-      takes: ["prefix", "after", "limit", ...ownRead],
+      takes: ["prefix", "after", "limit", ...reading],
     }),
     "POST /databases": op("refuseNamelessDatabase", "Explain that the name belongs in the path", null),
-    "GET /databases/*": op("getDatabase", "Get the size and the limits", json("Database"), taking("name", ...ownRead)),
+    "GET /databases/*": op("getDatabase", "Get the size and the limits", json("Database"), taking("name", ...reading)),
     "POST /databases/*": op("createDatabase", "Create or copy a database", null, {
       takes: ["name", "from", ...toLeader],
       body: json("NewDatabase", { limits: { bytes_max: 100_000_000 } }),

@@ -37,10 +37,14 @@ export const parameters = {
   "tx.required": needed(tx),
   "seq.required": needed(seq),
   mode: query(choice("deferred", "immediate", "concurrent", "parallel", "readonly"), "`deferred` by default."),
+  strict: flag("Enforces foreign keys, and never takes an unknown name in double quotes for a string."),
   queue: flag("Acknowledges at once, and writes a moment later. A crash can lose the write."),
   wait: flag("Responds only when the queued write, or the change of the leader, is done."),
   noleader: flag("Goes on without a leader: uses only this node's state."),
-  level: query(choice("none", "weak", "linearizable", "strong", "auto"), "Read consistency; `weak` by default."),
+  level: query(
+    choice("none", "weak", "linearizable", "strong", "auto"),
+    "Read consistency; `linearizable` by default.",
+  ),
   read_level: query(
     choice("none", "weak", "linearizable", "strong", "auto"),
     "Read consistency outside of transactions; `linearizable` by default.",

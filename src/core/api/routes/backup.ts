@@ -12,6 +12,7 @@ import {
   emptyEnvelope,
   failureResponse,
   fileWarning,
+  hasKeyHeader,
   invalidBodyResponse,
   refuse,
   requestTimeout,
@@ -23,6 +24,7 @@ import {
   unpack,
   untilRevoked,
   useStream,
+  withIdempotencyKey,
   wrappedFileError,
   writeJson,
 } from "../http/mod.ts";
@@ -81,6 +83,13 @@ export const backup: ApiHandler = async (c) => {
   return c.body(body, 200, servedBy(reply.servedBy));
 };
 
+/** A file replaces the database with all of its keys, so nothing would show that it has been loaded. */
+function keyRefusal(c: ApiContext): ApiResponse | null {
+  if (!hasKeyHeader(c.req.raw)) return null;
+  const message = "an idempotency key can't be used to load a SQLite file, which replaces all keys: leave the key out";
+  return failureResponse({ code: "IDEMPOTENCY_UNSUPPORTED", message });
+}
+
 /** One byte more than SQLite's magic string. */
 const headBytes = 14;
 
@@ -97,7 +106,8 @@ async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacke
   const { config, bodyMemory } = c.var;
   const isFile = head.length >= headBytes && beginsAsSqlite(head);
   const wrapped = isFile ? null : wrappedFileError(head);
-  const refusal = wrapped === null ? defaultRefusal(c, !isFile) : textError(400, wrapped);
+  const refusal =
+    wrapped === null ? (defaultRefusal(c, !isFile) ?? (isFile ? keyRefusal(c) : null)) : textError(400, wrapped);
   if (refusal !== null) {
     body.cancel().catch(() => undefined);
     return send(c, refusal);
@@ -148,7 +158,8 @@ async function loadSql(c: ApiContext, sql: Uint8Array<ArrayBuffer>): Promise<Res
   // rqlite sends this JSON as text.
   c.header("Content-Type", contentTypes.text);
   const isChecked = needsCheck(sql);
-  const [response, text] = await withText(await submit("load", "text", sql, c.var));
+  const submitted = withIdempotencyKey(c.req.raw, sql, c.var, (key) => submit("load", "text", sql, c.var, key));
+  const [response, text] = await withText(await submitted);
   const status = loadStatus(response, text);
   if (status !== response.status) c.set("details", { outcome: "error" });
   const warning = isChecked && status === 200 ? await loadWarning(c.var) : null;
@@ -189,6 +200,8 @@ const bootHeadBytes = 32;
 /** `/boot`: loads a SQLite file, which may be compressed, into a single node. */
 export const boot: ApiHandler = async (c) => {
   const { config, bodyMemory } = c.var;
+  const refusal = keyRefusal(c);
+  if (refusal !== null) return send(c, refusal);
   const unpacked = await unpack(c.req.raw.body, bootHeadBytes, bodyMemory, config.gunzip);
   if (!unpacked.ok) {
     if (unpacked.error === "timeout") return send(c, requestTimeout);

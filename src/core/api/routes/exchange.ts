@@ -12,7 +12,6 @@ import {
   deniedResponse,
   failureResponse,
   headersFor,
-  ignoreKey,
   isForOneDatabase,
   misdirection,
   type Page,
@@ -127,6 +126,7 @@ export class Exchange {
 
   /** Records the request in the metrics and the logs. */
   finish(status: number, hasFailed: boolean, details?: LogFields, ended?: Promise<string>): void {
+    if (status < 400) this.#api.logIgnoredParameters(this.#target);
     this.#api.recorder.record({
       method: this.#request.method,
       path: this.#target.path,
@@ -151,7 +151,6 @@ export class Exchange {
     const stray = strayDatabaseWord(parameters.value);
     if (stray !== null && isForOneDatabase(this.#request.method, route) && this.#api.service.usesDatabases())
       return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
-    if (this.#endpoint.rules.ignoresKeys) ignoreKey(this.#request, this.#api.config, `with ${this.#endpoint.label}`);
     return parameters;
   }
 

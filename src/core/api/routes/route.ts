@@ -17,8 +17,6 @@ export interface RouteRules {
   readonly isInDatabase?: boolean;
   /** True if it reaches data only through SQL that runs with the request's options. Tokens with `tables` can use only such routes. */
   readonly keepsTableRules?: boolean;
-  /** True if it writes data but can't recognize a retry, so that an idempotency key is ignored with a warning. */
-  readonly ignoresKeys?: boolean;
   /** True if its requests are always logged, with the caller and the outcome. */
   readonly isAudited?: boolean;
   /** True if it is left out when another app mounts this one, because that app may have its own route at this path. */

@@ -1,7 +1,7 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import { type Caller, housekeeper, OwnSql, type Reply, type RequestOptions } from "../../service/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
-import { isHrana, refusal, sessionWrite } from "../../sql/results/mod.ts";
+import { isHrana, refusal } from "../../sql/results/mod.ts";
 import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -21,7 +21,7 @@ interface WorkTerms {
   /** A read that only waits for its consistency level, and so needs no reader thread. Its reply may be empty. */
   readonly isBarrier?: boolean;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
-    Partial<Pick<RequestOptions, "timeoutMs" | "slotTimeoutMs" | "isForSession" | "mayMove">>;
+    Partial<Pick<RequestOptions, "timeoutMs" | "slotTimeoutMs" | "isForSession" | "mayMove" | "mayUseLeader">>;
   /** Receives the results of live queries. The reply is empty then. */
   watched?(results: WatchedResults): void;
   /** True for a run of several live queries. */
@@ -75,12 +75,9 @@ export function isRetryable(work: NodeWork, summary: RequestSummary): boolean {
   return summary.commits === "never" || hasKey(work);
 }
 
-/**
- * Returns whether the forwarding node may retry a stream's first request. Earlier releases do, unless they see a COMMIT, a RELEASE or
- * temporary objects.
- */
+/** Returns whether a stream's first request may be retried, by the node that has forwarded it, or by a client that relies on its key. */
 export const mayArriveAgain = (work: NodeWork, { commits }: RequestSummary): boolean =>
-  work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
+  (work.isForwarded === true || hasKey(work)) && !isForSession(work) && commits !== "explicitly";
 
 /** The leader refuses a forwarded write that hasn't started at its timeout. The follower waits up to this much longer for that refusal. */
 export const refusalMsMax = 500;
@@ -105,7 +102,7 @@ export const movable = <Call extends NodeWork>(work: Call): Call =>
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
 export const keyInSession = refusal(
   "IDEMPOTENCY_UNSUPPORTED",
-  `an idempotency key can't be used with ${sessionWrite}: leave the key out`,
+  "an idempotency key can't be used with a write that leaves a transaction open or creates temporary objects: leave the key out",
 );
 
 /** Returns whether the request goes through the log. A `/db/request` at level `strong` always does. */

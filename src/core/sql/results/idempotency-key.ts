@@ -20,6 +20,3 @@ export const keyLengthMax = 255;
 
 /** The error for a retry whose first answer was not kept. */
 export const answerTooLong: Failure = { code: "ANSWER_TOO_LONG", message: protocolTexts.answerTooLong };
-
-/** The kind of libSQL request that can't have a key. */
-export const sessionWrite = "a write that leaves a transaction open or creates temporary objects";

@@ -191,19 +191,20 @@ describe("URL parameter values", () => {
       dbTimeoutMs: 0,
     };
     const shared = {
-      level: "weak",
+      level: "linearizable",
+      mayUseLeader: true,
+      linearizableTimeoutMs: 10_000,
       freshnessMs: 0,
       freshnessStrict: false,
       timeoutMs: 30_000,
       redirect: false,
     };
-    expect(requestOptions.execute).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
-    expect(requestOptions.query).toEqual({ ...shared, options, linearizableTimeoutMs: 10_000 });
-    expect(requestOptions.request).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
-    expect(requestOptions.load).toEqual({ ...shared, timeoutMs: 600_000, options, linearizableTimeoutMs: 1000 });
+    for (const endpoint of ["execute", "query", "request"] as const)
+      expect(requestOptions[endpoint]).toEqual({ ...shared, options });
+    expect(requestOptions.load).toEqual({ ...shared, timeoutMs: 600_000, options });
   });
 
-  test("a boolean URL parameter is on whenever it is present, whatever its value", () => {
+  test("a boolean URL parameter of rqlite is on whenever it is present, whatever its value", () => {
     for (const value of ["", "=", "=false", "=0", "=no"]) {
       const { pretty, timings, redirect, compress, vacuum } = parsed(
         ["pretty", "timings", "redirect", "compress", "vacuum"].map((name) => name + value).join("&"),
@@ -257,7 +258,7 @@ describe("URL parameter values", () => {
       dbTimeoutMs: 0,
     });
     expect(requestOptions.query.linearizableTimeoutMs).toBe(3000);
-    expect(requestOptions.request.linearizableTimeoutMs).toBe(1000);
+    expect(requestOptions.request.linearizableTimeoutMs).toBe(3000);
     expect(requestOptions.execute).toMatchObject({
       timeoutMs: 4000,
       redirect: true,
@@ -282,7 +283,7 @@ describe("URL parameter values", () => {
     ["Auto", "auto"],
     ["linearizable", "linearizable"],
     ["weak", "weak"],
-    ["", "weak"],
+    ["", "linearizable"],
   ])("level=%s selects the read consistency level %s", (text, level) => {
     expect(parsed(`level=${text}`).requestOptions.query.level).toBe(level);
   });

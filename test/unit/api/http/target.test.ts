@@ -64,8 +64,9 @@ test("a full URL cache holds on to no further URL until it starts afresh", () =>
 });
 
 test("URLs that differ only in the database name are parsed once, and don't evict other cached URLs", () => {
-  let parses = 0;
-  const targets = new Targets(() => parses++);
+  const targets = new Targets();
+  // Each parse makes a new list.
+  const parses = new Set();
   const plain = targets.read("http://h/db/query?q=1");
   for (let nth = 0; nth < 1_000; nth++) {
     const { parameters, rawQuery } = targets.read(`http://h/db/query?pretty&db=n${nth}&q=db=x`);
@@ -74,9 +75,11 @@ test("URLs that differ only in the database name are parsed once, and don't evic
       `pretty&db=n${nth}&q=db=x`,
     ]);
     const path = `/dev/n${nth}/v2/pipeline`;
-    expect(targets.read(`http://h${path}`)).toMatchObject({ path, parameters: { value: { database: `n${nth}` } } });
+    const libsql = targets.read(`http://h${path}`);
+    expect(libsql).toMatchObject({ path, parameters: { value: { database: `n${nth}` } } });
+    for (const each of [parameters, libsql.parameters]) parses.add(each.ok && each.value.unknownNames);
   }
-  expect([parses, targets.read("http://h/db/query?q=1") === plain]).toEqual([3, true]);
+  expect([parses.size, targets.read("http://h/db/query?q=1") === plain]).toEqual([2, true]);
 });
 
 test.each([
