@@ -1,5 +1,4 @@
 import { hexOf } from "../base/mod.ts";
-import { bytesOfBase64 } from "../sql/results/mod.ts";
 import { replaceTokens } from "../sql/words/mod.ts";
 import { type EncodedStatement, type HranaValue, invalidArgument } from "./calls/mod.ts";
 
@@ -38,6 +37,6 @@ function literalOf(value: HranaValue): string {
       return `(unistr(${quoted.replaceAll("\\", "\\\\").replaceAll("\0", "\\0000")}))`;
     }
     case "blob":
-      return `(x'${hexOf(bytesOfBase64(value.base64))}')`;
+      return `(x'${hexOf(Uint8Array.fromBase64(value.base64))}')`;
   }
 }

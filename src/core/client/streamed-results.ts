@@ -2,7 +2,6 @@
 
 import { protocolTexts } from "../base/mod.ts";
 import type { SqlValue } from "../sql/extensions/mod.ts";
-import { bytesOfBase64 } from "../sql/results/mod.ts";
 import {
   type Change,
   type ChangeEvent,
@@ -105,7 +104,7 @@ const decodeRow = (row: object): Row =>
 /** Decodes a value that JSON can't represent (`ChangesCall.exact`). */
 function sqlValue(stored: unknown): SqlValue {
   if (typeof stored !== "object" || stored === null) return stored as SqlValue;
-  if ("blob" in stored) return bytesOfBase64(String(stored.blob));
+  if ("blob" in stored) return Uint8Array.fromBase64(String(stored.blob));
   if ("integer" in stored) return BigInt(String(stored.integer));
   return "real" in stored ? Number(stored.real) : null;
 }

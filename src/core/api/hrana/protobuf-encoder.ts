@@ -1,6 +1,6 @@
 import { assert, isBytes, isJsonObject } from "../../base/mod.ts";
 import { closeList, closeObject, JsonScanner, textOf, utf8Of } from "../../sql/request/mod.ts";
-import { bytesOfBase64, ProtobufOutput } from "../../sql/results/mod.ts";
+import { ProtobufOutput } from "../../sql/results/mod.ts";
 import { type Field, type Message, tagOf } from "./protobuf-schema.ts";
 
 /** Longer JSON is converted in pieces: its whole tree could take ten times its length. */
@@ -122,7 +122,7 @@ function writeField(output: ProtobufOutput, field: Field, json: unknown): void {
 function writeValue(output: ProtobufOutput, field: Field, value: unknown): void {
   const { kind } = field;
   if (typeof kind !== "string" && (typeof value === "string" || isBytes(value))) {
-    output.raw(typeof value === "string" ? bytesOfBase64(value) : value);
+    output.raw(typeof value === "string" ? Uint8Array.fromBase64(value) : value);
     return;
   }
   output.varint(tagOf(field));
@@ -131,7 +131,7 @@ function writeValue(output: ProtobufOutput, field: Field, value: unknown): void 
   else if (kind === "decimal")
     output.zigzag(Number.isSafeInteger(Number(value)) ? Number(value) : BigInt(String(value)));
   else if (kind === "text" || kind === "bytes") {
-    const bytes = kind === "text" ? encoder.encode(String(value)) : bytesOfBase64(String(value));
+    const bytes = kind === "text" ? encoder.encode(String(value)) : Uint8Array.fromBase64(String(value));
     output.varint(bytes.length);
     output.raw(bytes);
   } else if (Number(value) < 0) output.bigVarint(BigInt(Number(value)));

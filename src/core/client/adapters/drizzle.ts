@@ -3,7 +3,6 @@
 import { construct } from "drizzle-orm/libsql/driver-core";
 import { isArrayBuffer, isBytes, isDate } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
-import { base64Of } from "../../sql/results/mod.ts";
 import {
   checkedMode,
   type Database,
@@ -97,7 +96,7 @@ function resultSetOf(result: HranaResult): object {
 }
 
 function jsonOf(value: unknown): unknown {
-  if (isBytes(value)) return base64Of(value);
+  if (isBytes(value)) return value.toBase64();
   return typeof value === "bigint" ? String(value) : value;
 }
 

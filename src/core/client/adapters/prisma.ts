@@ -1,7 +1,6 @@
 /** `quolite/prisma`: a driver adapter for Prisma. */
 import { isDate } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
-import { bytesOfBase64 } from "../../sql/results/mod.ts";
 import {
   type Database,
   type DatabaseError,
@@ -118,7 +117,7 @@ function convert(value: SqlInput | Date, scalarType: string | undefined, format:
     case "decimal":
       return Number(value);
     case "bytes":
-      return bytesOfBase64(value);
+      return Uint8Array.fromBase64(value);
     default:
       return value;
   }

@@ -1,6 +1,5 @@
 import { isArrayBuffer, isBytes, isDate } from "../../base/mod.ts";
 import type { SqlInput, SqlValue } from "../../sql/extensions/mod.ts";
-import { base64Of, bytesOfBase64 } from "../../sql/results/mod.ts";
 import type { Execution, Row, SqlParameters } from "./database.ts";
 import { type HranaFailure, ownError, statementFailure } from "./failure.ts";
 
@@ -120,7 +119,7 @@ export function ownParameters(parameters: SqlParameters): SqlParameters {
 /** `position` is the value's zero-based index or its name, for error messages. */
 export function encodeValue(value: SqlInput, position: number | string): HranaValue {
   if (value === null) return { type: "null" };
-  if (isBytes(value)) return { type: "blob", base64: base64Of(value) };
+  if (isBytes(value)) return { type: "blob", base64: value.toBase64() };
   switch (typeof value) {
     case "string":
       return { type: "text", value };
@@ -186,7 +185,7 @@ export function decodeValue(value: HranaValue): SqlValue {
     case "text":
       return value.value;
     case "blob":
-      return bytesOfBase64(value.base64);
+      return Uint8Array.fromBase64(value.base64);
   }
 }
 

@@ -1,6 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
 import { unlessAborted, withTimeLimit } from "../../ports/mod.ts";
-import { base64Of } from "../../sql/results/mod.ts";
 import { type AuthFunction, closedFailure, failure } from "../mod.ts";
 import type { WebPorts } from "./remote-node.ts";
 
@@ -80,7 +79,7 @@ function expiryMsOf(auth: string): number {
 
 function headerOf(auth: unknown, code: string): string | null {
   if (auth === "") return null;
-  if (typeof auth === "string" && auth.includes(":")) return `Basic ${base64Of(new TextEncoder().encode(auth))}`;
+  if (typeof auth === "string" && auth.includes(":")) return `Basic ${new TextEncoder().encode(auth).toBase64()}`;
   if (typeof auth === "string" && /^[!-~]+$/.test(auth.trim())) return `Bearer ${auth.trim()}`;
   throw failure(code, "auth must be name:password, a token, or a function that returns one of them");
 }
