@@ -36,7 +36,7 @@ test("the OpenAPI document lists exactly the URL parameters that the code reads"
 
   const source = globSync("src/core/api/**/*.ts").map((path) => readFileSync(path, "utf8"));
   const reads =
-    /(?:(?:\b(?:values|search|query)|searchOf\(c\)|rawQuery \?\? ""\))\.(?:get|getAll|has)\(|req\.query\(|(?:chosen|durationOf)\(\w+, |(?:durationsMs|integers)\.get\()"(\w+)"/g;
+    /(?:(?:\b(?:values|search|query)|searchOf\(c\)|rawQuery \?\? ""\))\.(?:get|getAll|has)\(|req\.query\(|(?:chosen|durationOf|isOn)\(\w+, |(?:durationsMs|integers)\.get\()"(\w+)"/g;
   expect(sorted([...source.join().matchAll(reads)].map(([, name = ""]) => name))).toEqual(described);
 });
 
