@@ -184,13 +184,11 @@ export const goldenCases: readonly GoldenCase[] = [
     answer: `{"results":[{"error":"incomplete input"}]}`,
   },
   { name: "39", path: "/db/query?q=", body: null, status: 400, answer: "query parameter not set\n" },
-  execute("41", ["INSERT INTO foo(name) VALUES(?)"], /^\{"results":\[\{"last_insert_id":\d+,"rows_affected":1\}\]\}$/),
-  query("41, it is NULL", ["SELECT name FROM foo ORDER BY id DESC LIMIT 1"], /"values":\[\[null\]\]/),
+  // A deliberate difference: rqlite binds NULL.
   execute(
-    "41, limited",
+    "41",
     ["INSERT INTO foo(name) VALUES(?)"],
     `{"results":[{"error":"not enough args to execute query: want 1 got 0"}]}`,
-    "?db_timeout=5s",
   ),
   execute("42", ["INSERT INTO foo(id) VALUES(80) RETURNING id; INSERT INTO foo(id) VALUES(81)"], `{"results":[{}]}`),
   // A deliberate difference: rqlite skips the first INSERT.
