@@ -315,7 +315,9 @@ export class QueuedWrites {
 
   #isReady({ items, bytes, isDue }: Lane): boolean {
     const isFull = items.length >= this.#batchRequestsMax || bytes >= batchBytesMax || this.#crowded.size > 0;
-    return isFull || isDue || this.#state !== "open" || this.#config.writeQueueTimeoutMs < 0;
+    // A barrier at the head has nothing to wait for.
+    const isIdle = items[0]?.write.statements === 0;
+    return isFull || isIdle || isDue || this.#state !== "open" || this.#config.writeQueueTimeoutMs < 0;
   }
 
   #setTimer(lane: Lane, oldest: QueueItem): () => void {
@@ -368,7 +370,7 @@ export class QueuedWrites {
     const batch: Batch = {
       body: joinBatch(
         taken.map(({ write }) => write.body),
-        taken.map(({ write }) => write.transaction === true),
+        taken.map(({ write }) => write.transaction === true && write.statements > 0),
       ),
       ...choice,
       transaction: this.#config.writeQueueTransaction,

@@ -9,9 +9,8 @@ export const notEnough = (wanted: number, got: number): string =>
 
 /**
  * Binds the parameters of one statement in a SQL string, starting at `start` in the list. Named parameters bind by name, also
- * from the rest of the list if the statement's own part lacks the name, and all others by position.
- * Returns an error if a placeholder has no value, except in EXPLAIN, or if a
- * name takes the place of a positional value.
+ * from the rest of the list if the statement's own part lacks the name, and all others by position. Returns an error if a placeholder
+ * has no value, except in EXPLAIN, or if a name takes the place of a positional value.
  */
 export function bindParameters(statement: SqlStatement, list: readonly Parameter[], start: number): string | null {
   const count = statement.parameterCount;

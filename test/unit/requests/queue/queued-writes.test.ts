@@ -327,3 +327,8 @@ test("the write queue doesn't split a full batch while the database of its last 
   }
   expect(harness.batches).toEqual([["a", "b"]]);
 });
+
+test("a barrier in an empty queue doesn't wait for a batch to fill", async () => {
+  const simulation = new Simulation("-write-queue-timeout=0");
+  await expect(simulation.add("", { wait: true })).resolves.toMatchObject({ type: "queued", error: null });
+});

@@ -102,6 +102,20 @@ test("a failed transaction without an end doesn't affect the next queued write",
   expect(rows(database)).toBe('"2"');
 });
 
+test("a queued write in a named database doesn't see the counters of the one before it", () => {
+  const database = open();
+  const counted = "INSERT INTO t VALUES(total_changes() + 10, 10)";
+  queue(
+    database,
+    [
+      ["1", false],
+      [counted, false],
+    ],
+    { database: "shop" },
+  );
+  expect(rows(database)).toBe('"1,10"');
+});
+
 test("each queued write of a batch has its own transaction setting", () => {
   const database = open();
   const errors = queue(database, [
