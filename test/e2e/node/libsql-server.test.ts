@@ -89,6 +89,22 @@ describe("a cluster with -http-db-domain and -tx-immediate", () => {
     expect(await statements(node, ["SELECT * FROM t"])).toMatchObject([{ results: { rows: [] } }]);
   });
 
+  test("POST / runs nothing if a statement is malformed, even one for a table that an earlier one creates", async () => {
+    const create = ["PRAGMA recursive_triggers=1", "CREATE TABLE fresh(a)"];
+    for (const malformed of [
+      "INSRT",
+      "INSERT INTO fresh VALUES(1) x",
+      "SELECT 'a",
+      "SELECT (",
+      "SELECT 1; SELECT 2",
+      "",
+    ])
+      expect((await send(node, "/", { statements: [...create, malformed] })).status, malformed).toBe(400);
+    expect(
+      await statements(node, ["PRAGMA recursive_triggers", ...create, "INSERT INTO fresh VALUES(1)"]),
+    ).toMatchObject([{ results: { rows: [[0]] } }, { results: {} }, { results: {} }, { results: { rows_written: 1 } }]);
+  });
+
   test("POST / returns a result that is larger than its buffers", async () => {
     const [{ results }] = await statements(node, [
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) SELECT i FROM n",

@@ -90,6 +90,18 @@ test("with -write-queue-tx each queued request is atomic", async () => {
   expect([...(await rows(url))].sort()).toEqual([1, 2, 5]);
 });
 
+test("queued requests with and without transaction share a batch, and each gets what it has asked for", async () => {
+  const { url } = await startNode("bun", undefined, oneBatch);
+  await post(url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);
+  expect(await enqueue(url, '["DROP TABLE t"]\n["DROP TABLE t"]')).toContain("more follows the array");
+  await Promise.all([
+    enqueue(url, [insert(1), "nonsense", insert(2)], "&wait&transaction"),
+    enqueue(url, [insert(3), "nonsense", insert(4)], "&wait"),
+    enqueue(url, ["BEGIN", insert(5), "COMMIT"], "&wait&transaction"),
+  ]);
+  expect([...(await rows(url))].sort()).toEqual([3, 4, 5]);
+});
+
 describe("the write queue during shutdown", () => {
   test("a stopping node flushes its write queue first", async () => {
     const dir = `${workspace()}/data`;

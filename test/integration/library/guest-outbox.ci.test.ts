@@ -2,7 +2,6 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, test, vi } from "vitest";
 import { sql } from "../../../src/core/client/mod.ts";
-import { adminToken } from "../../support/cluster-key.ts";
 import { administer, EmbeddedFleet, freeAddress, reports, rowsOf, shows } from "../../support/embedded-fleet.ts";
 import { addWrite, askOutbox, flushOutbox, outboxJson, outboxReports, outboxStatus } from "../../support/outbox.ts";
 import { open } from "../../support/this-runtime.ts";
@@ -287,16 +286,10 @@ test("the library's writes have the effects and errors that batch has, and come 
       );
     if (error !== null) failures.push({ id, db: "queued", error, statements: write });
   }
-  await addWrite(guest, ["INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)"], "?db=queued");
-  await hub.database("direct").fetch("/db/execute", {
-    method: "POST",
-    body: "INSERT INTO v VALUES('over HTTP, foreign keys are off', 99)",
-    headers: { "Content-Type": "text/plain", Authorization: `Bearer ${adminToken}` },
-  });
   const { rejected, rejectedCount } = await guest.outbox.flush();
   expect([rejectedCount, rejected]).toMatchObject([4, failures]);
   const rows = (name: string) => guest.database(name).query("SELECT x, typeof(x), item FROM v");
-  expect(await rows("queued")).toHaveLength(14);
+  expect(await rows("queued")).toHaveLength(13);
   await expect.poll(() => rows("direct")).toEqual(await rows("queued"));
 
   const counts = async () => JSON.parse(await (await administer(hub, "/nodes?guests")).text()).hub.guests;
@@ -315,6 +308,47 @@ test("the library's writes have the effects and errors that batch has, and come 
   await last;
   await expect(guest.outbox.status()).rejects.toMatchObject({ code: "CLOSED" });
   await shows(await fleet.guest("till"), "old just before close");
+});
+
+test("a write of the library runs with the PRAGMAs that were kept when it was added", async () => {
+  const { fleet, hub } = await EmbeddedFleet.start();
+  await hub.exec("INSERT INTO t VALUES('ab'), ('AB'), ('cd'), ('CD')");
+  const guest = await fleet.guest("till");
+  const failing = [["INSERT INTO missing VALUES(?)", 1]] as const;
+  await guest.execute("PRAGMA case_sensitive_like = ON");
+  await guest.outbox.add(["DELETE FROM t WHERE x LIKE 'a%'"]);
+  await guest.outbox.add(failing);
+  await expect(guest.outbox.add([])).rejects.toMatchObject({ code: "ARGS_INVALID" });
+  await guest.execute("PRAGMA case_sensitive_like = OFF");
+  await guest.outbox.add(["DELETE FROM t WHERE x LIKE 'c%'"]);
+  expect((await guest.outbox.flush()).rejected).toMatchObject([{ statements: failing }]);
+  expect(await rowsOf(hub)).toBe("old AB");
+});
+
+test("each write of a backlog starts with fresh counters, runs its statements to their end, and is strict", async () => {
+  const { guest, startHub } = await offlineGuest(`
+    CREATE TABLE stock(id INTEGER PRIMARY KEY, n); INSERT INTO stock VALUES(1, 5), (2, 0);
+    CREATE TABLE lines(item REFERENCES stock ON DELETE CASCADE); INSERT INTO lines VALUES(1)`);
+  const counted = ["INSERT INTO t VALUES(changes() || total_changes())"];
+  const sale = ["UPDATE stock SET n = n - 1", "SELECT iif(n < 0, json('sold out'), n) FROM stock"];
+  for (const write of [counted, counted, sale, [""]]) await guest.outbox.add(write);
+  const others = [["UPDATE stock SET n = ?"], ["INSERT INTO lines VALUES(99)"], ["DROP TABLE stock"]];
+  for (const write of [counted, counted, sale, [sale.join(";")], ...others]) await addWrite(guest, write);
+  const hub = await startHub();
+  const errors = [
+    "malformed JSON",
+    "no SQL statement",
+    "malformed JSON",
+    "malformed JSON",
+    "not enough args",
+    "FOREIGN KEY",
+    "dropping stock",
+  ];
+  expect((await guest.outbox.flush()).rejected).toMatchObject(
+    errors.map((text) => ({ error: expect.stringContaining(text) })),
+  );
+  expect(await rowsOf(hub)).toBe("old 00 00 00 00");
+  expect(await hub.query("SELECT n FROM stock")).toEqual([{ n: 5 }, { n: 0 }]);
 });
 
 test("a guest of one database writes to that one through a rename, and holds its writes from another tenant", async () => {

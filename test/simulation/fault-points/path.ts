@@ -45,7 +45,6 @@ export interface Path {
   readonly needs?: "long writes" | "write lease" | "followers";
   /** True if its client is a guest. */
   readonly isGuest?: boolean;
-  readonly nodeFlags?: readonly string[];
   /** True if it replaces the whole database, including the neighbors' rows. */
   readonly replacesAll?: boolean;
 }

@@ -58,17 +58,14 @@ const withOwnTransaction: Path["run"] = async (client) => {
   const { statements } = client;
   const { each } = await post(client, "/db/request", ["BEGIN", ...statements, "COMMIT"], statements.length + 2);
   requireNoneAfterTimeout(each);
-  return { claim: committedBy(each.at(-1) ?? unanswered, each.slice(1, -1)) };
+  return { claim: allOrNone(each.at(-1) ?? unanswered, statements.length) };
 };
 
 /** The BEGIN shares its string with the first statement. */
 const withJoinedBegin: Path["run"] = async (client) => {
   const [first, ...rest] = client.statements;
   const { each } = await post(client, "/db/execute", [`BEGIN; ${first}`, ...rest, "COMMIT"], rest.length + 2);
-  const [commit = unanswered] = each.splice(-1);
-  // Without memory for the BEGIN, the other statements commit by themselves, as in SQLite.
-  const hasNotBegun = /out of memory.*no transaction is active/.test(JSON.stringify([each[0], commit]));
-  return { claim: hasNotBegun ? oneByOne(each) : committedBy(commit, each) };
+  return { claim: allOrNone(each.at(-1) ?? unanswered, rest.length + 1) };
 };
 
 const requestByRequest: Path["run"] = async (client) => {
@@ -78,8 +75,8 @@ const requestByRequest: Path["run"] = async (client) => {
 };
 
 /** A write stays in the queue after its client's wait has timed out. The next one waits for it. */
-async function enqueue(client: Client, statements: readonly string[]): Promise<Verdict> {
-  const { whole } = await post(client, "/db/execute?queue&wait&timeout=3s", statements);
+async function enqueue(client: Client, statements: readonly string[], more = ""): Promise<Verdict> {
+  const { whole } = await post(client, `/db/execute?queue&wait&timeout=3s${more}`, statements);
   return whole.type === "failed" && whole.error.includes("queue wait timeout") ? unanswered : whole;
 }
 
@@ -92,7 +89,7 @@ const queued: Path["run"] = async (client) => {
 };
 
 const queuedAtomically: Path["run"] = async (client) => ({
-  claim: allOrNone(await enqueue(client, client.statements), client.statements.length),
+  claim: allOrNone(await enqueue(client, client.statements, "&transaction"), client.statements.length),
   goOn: (sql) => enqueue(client, [sql]),
 });
 
@@ -153,11 +150,7 @@ export const rqlitePaths: Record<string, Path> = {
   "inline writes": { run: requestByRequest, workloads: ["short"], needs: "write lease" },
   script: { retry: "key", run: script("/db/execute", false) },
   queue: { takesRules: true, run: queued },
-  "queue as a transaction": {
-    takesRules: true,
-    run: queuedAtomically,
-    nodeFlags: ["-write-queue-tx"],
-  },
+  "queue as a transaction": { takesRules: true, run: queuedAtomically },
   "load of SQL": { run: script("/db/load", false) },
   "load of a dump": { run: script("/db/load", true) },
   "load of a file": { run: upload("/db/load", ({ backup }) => backup), replacesAll: true },

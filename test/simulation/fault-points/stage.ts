@@ -46,7 +46,7 @@ export class Stage {
     this.#series = series;
     this.cluster = new SimulatedCluster(sim, ["table rules", ...(path.needs ? [path.needs] : [])]);
     const flags = ["-tx-idle-max=10s", ...(needsTimeLimit(fault) && !isTenant ? [`-db-timeout=${timeLimitMs}ms`] : [])];
-    for (const node of this.cluster.nodes) node.moreFlags = [...node.moreFlags, ...flags, ...(path.nodeFlags ?? [])];
+    for (const node of this.cluster.nodes) node.moreFlags = [...node.moreFlags, ...flags];
   }
 
   get leader(): SimulatedNode {

@@ -48,7 +48,7 @@ const decoder = new TextDecoder();
 const maybeMutated = (rng: Rng, input: Uint8Array): Uint8Array => (rng.below(2) === 0 ? input : mutated(rng, input));
 
 const bodyFaults =
-  /^(?:invalid JSON body|invalid request|no statements|unsupported type .+|invalid number .+|the text is .*not UTF-8.*)$/s;
+  /^(?:invalid JSON body(?:: more follows .+)?|invalid request|no statements|unsupported type .+|invalid number .+|the text is .*not UTF-8.*)$/s;
 
 /**
  * A body is valid or has one of the known errors. Input that `JSON.parse` accepts is never "invalid JSON".
@@ -60,7 +60,7 @@ const bodies: FuzzTarget = {
     const parsed = parseBody("json", input);
     if (parsed.ok) return null;
     if (!bodyFaults.test(parsed.error)) return `an undocumented refusal: ${parsed.error.slice(0, 200)}`;
-    return parsed.error === "invalid JSON body" && isShallowJson(input) ? "it is JSON" : null;
+    return parsed.error.startsWith("invalid JSON body") && isShallowJson(input) ? "it is JSON" : null;
   },
 };
 

@@ -54,11 +54,11 @@ export class TestDatabase {
   #due: StopReason | null = null;
   #questions = 0;
 
-  constructor(sqlite: Sqlite, foreignKeys = false, store = new MemoryStore()) {
+  constructor(sqlite: Sqlite, foreignKeys = false, store = new MemoryStore(), resultBytesMax?: number) {
     this.store = store;
     this.writer = sqlite.openWriter(this.store, { foreignKeys });
     this.reader = sqlite.openReader(new MemorySnapshots(this.store), { foreignKeys });
-    this.writes = new StatementRunner(this.writer, this.clock);
+    this.writes = new StatementRunner(this.writer, this.clock, resultBytesMax);
     this.reads = new StatementRunner(this.reader, this.clock);
   }
 

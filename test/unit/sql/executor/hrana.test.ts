@@ -282,6 +282,14 @@ test("a Hrana sequence stops at its first error, and keeps the earlier writes", 
   expect(one(database, "INSERT INTO bar VALUES (78)")).toMatchObject({ code: "SQLITE_CONSTRAINT" });
 });
 
+test("a Hrana sequence fails at a placeholder, except in EXPLAIN", () => {
+  const database = open();
+  const send = (sql: string): unknown => resultsOf(run(database, { requests: [{ type: "sequence", sql }] }))[0];
+  expect(send("INSERT INTO foo(name) VALUES (?)")).toMatchObject({ error: { code: "ARGS_INVALID" } });
+  expect(send("EXPLAIN INSERT INTO foo(name) VALUES (:name)")).toMatchObject({ type: "ok" });
+  expect(count(database)).toMatchObject(rows(0));
+});
+
 test("a Hrana baton carries the change counters and stored SQL to the next request", () => {
   const database = open();
   const first = JSON.parse(

@@ -3,8 +3,13 @@ import type { Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { TestDatabase } from "./database.ts";
 
 /** Returns a database with a table `t`, for one test. */
-export function openTableT(sqlite: Sqlite, foreignKeys: boolean, statements: readonly string[]): TestDatabase {
-  const made = new TestDatabase(sqlite, foreignKeys);
+export function openTableT(
+  sqlite: Sqlite,
+  foreignKeys: boolean,
+  statements: readonly string[],
+  resultBytesMax?: number,
+): TestDatabase {
+  const made = new TestDatabase(sqlite, foreignKeys, undefined, resultBytesMax);
   onTestFinished(() => made.close());
   made.execute(["CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE)", ...statements]);
   return made;

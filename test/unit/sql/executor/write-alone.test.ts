@@ -86,31 +86,31 @@ describe("explicit transactions in a request that runs outside a group commit", 
   });
 });
 
-describe("a write whose RETURNING rows can't be encoded as JSON", () => {
-  const late = ["INSERT INTO d VALUES(1, 9e999) RETURNING x", "INSERT INTO t VALUES(1, 1)"];
-  const makeD = "CREATE TABLE d(id INTEGER PRIMARY KEY, x DATETIME)";
+describe("a write whose RETURNING rows are too large", () => {
+  const late = ["INSERT INTO d VALUES(1, zeroblob(5000)) RETURNING x", "INSERT INTO t VALUES(1, 1)"];
+  const limited = (): TestDatabase => openTableT(sqlite, false, ["CREATE TABLE d(id INTEGER PRIMARY KEY, x)"], 1000);
 
   test.each(["execute", "request"] as const)(
-    "/db/%s undoes a write whose RETURNING rows can't be encoded, and keeps the other writes",
+    "/db/%s undoes a write whose RETURNING rows are too large, and keeps the other writes",
     (endpoint) => {
-      const made = database(false, makeD);
-      expect(made.write(endpoint, late)).toMatch(/"error":"json.*"rows_affected":1/);
+      const made = limited();
+      expect(made.write(endpoint, late)).toMatch(/"error":".*"rows_affected":1/);
       expect(rows(made, "SELECT count(*) FROM d")).toBe("0");
       expect(rows(made)).toBe('"1"');
       expect(made.writer.inTransaction).toBe(false);
     },
   );
 
-  test("a write whose RETURNING rows can't be encoded is moved out of the group commit", () => {
-    const made = database(false, makeD);
+  test("a write whose RETURNING rows are too large is moved out of the group commit", () => {
+    const made = limited();
     expect(made.inGroup("execute", late)).toBe("alone, touched");
     expect(
       made.inGroup("execute", ["INSERT INTO t VALUES(1, 1) RETURNING v", "INSERT INTO t VALUES(1, 1) RETURNING v"]),
     ).toContain("UNIQUE constraint failed");
   });
 
-  test("an explicit transaction is rolled back after a write whose RETURNING rows can't be encoded", () => {
-    const made = database(false, makeD);
+  test("an explicit transaction is rolled back after a write whose RETURNING rows are too large", () => {
+    const made = limited();
     made.execute(["BEGIN", "INSERT INTO t VALUES(1, 1)", ...late.slice(0, 1), "INSERT INTO t VALUES(2, 2)", "COMMIT"]);
     expect(rows(made)).toBe("null");
     expect(rows(made, "SELECT count(*) FROM d")).toBe("0");

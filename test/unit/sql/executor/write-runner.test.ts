@@ -194,12 +194,6 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
     expect(rows(made)).toBe('"1"');
   });
 
-  test("a value that JSON can't represent fails only its own statement", () => {
-    const made = database();
-    expect(send(made, "request", ["SELECT 9e999", "INSERT INTO t VALUES(1, 1)"])).toMatch(/\+Inf"\},\{.*affected/);
-    expect(rows(made)).toBe('"1"');
-  });
-
   test("a disallowed PRAGMA fails the whole request before any statement runs", () => {
     const made = database();
     expect(send(made, "execute", ["INSERT INTO t VALUES(1, 1)", "PRAGMA query_only=0"])).toBe(failed(disallowedPragma));

@@ -57,15 +57,18 @@ test("a transaction in a named database is unaffected by concurrent writes elsew
     fc.property(fc.constantFrom("", "IMMEDIATE", "CONCURRENT"), steps, async (mode, drawn) => {
       const client = session("own");
       await client.send(`BEGIN ${mode}`);
+      const succeeded: string[] = [];
       for (const [sql, happen] of drawn) {
         client.meanwhile = happen;
-        expect(await client.send(sql)).not.toContain("locked");
+        const reply = await client.send(sql);
+        expect(reply).not.toContain("locked");
+        if (!failed.test(reply)) succeeded.push(sql);
         await happen();
       }
       expect(await client.send("COMMIT")).not.toMatch(failed);
       await client.end();
       await node.checkpoint([reader]);
-      await run("twin", "BEGIN", ...drawn.map(([sql]) => sql), "COMMIT");
+      await run("twin", "BEGIN", ...succeeded, "COMMIT");
       expect(await run("own", content)).toEqual(await run("twin", content));
     }),
     { numRuns: Number(process.env.QUOLITE_PROPERTY_RUNS ?? "12") },

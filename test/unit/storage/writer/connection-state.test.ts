@@ -110,7 +110,7 @@ const cases: readonly Case[] = [
       { sql: ["INSERT INTO t VALUES(?)"] },
       request("SELECT sum(x) AS x FROM t"),
     ],
-    answers: ["", "", values("x", 78)],
+    answers: ["", '{"results":[{"error":"not enough args to execute query: want 1 got 0"}]}', values("x", 78)],
   },
   {
     name: "a deferred foreign key violation does not fail the neighboring requests",
