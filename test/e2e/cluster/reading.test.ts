@@ -18,7 +18,7 @@ const count = "SELECT count(*) FROM foo";
 describe("reading through any node", () => {
   const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
-  test("followers serve none and linearizable reads locally, and forward weak, auto and strong reads", async () => {
+  test("followers serve none, linearizable and default reads locally, and forward weak, auto and strong reads", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -32,6 +32,7 @@ describe("reading through any node", () => {
         strong: forwarded,
         // Differs from rqlite: a follower gets an index from the leader and reads itself.
         linearizable: node.httpAddress,
+        "": node.httpAddress,
       };
       for (const [level, server] of Object.entries(servedBy)) {
         const read = (parameters: string) => query(node, count, `?level=${level}${parameters}`);
@@ -69,6 +70,8 @@ describe("reading through any node", () => {
       return (await ask(follower, `/db/request?level=${level}`, init)).servedBy;
     };
     expect(await servedBy("none", count)).toBe(follower.httpAddress);
+    expect(await servedBy("", count)).toBe(follower.httpAddress);
+    expect(await servedBy("", insert)).toBe(leader.raftAddress);
     expect(await servedBy("auto", count)).toBe(leader.raftAddress);
     expect(await servedBy("weak", count)).toBe(leader.raftAddress);
     expect(await servedBy("none", insert)).toBe(leader.raftAddress);
@@ -98,7 +101,7 @@ describe("reading while the leader is unresponsive", () => {
     expect(await numberOf(follower, count, "?level=none")).toBe(1);
     expect(await numberOf(follower, count, "?level=none&freshness=0s")).toBe(1);
     // The other levels wait for the leader until their timeout.
-    for (const level of ["weak", "strong", "linearizable"]) {
+    for (const level of ["weak", "strong", "linearizable", ""]) {
       const startedMs = performance.now();
       const { text } = await query(follower, count, `?level=${level}&timeout=1s&linearizable_timeout=1s`);
       expect(text).toMatch(/^\{"results":\[\],"error":".+"\}$/);

@@ -110,7 +110,7 @@ export type ReadReply = Reply & {
 };
 
 /** Levels of reads. */
-const levels = ["none", "weak", "strong", "linearizable", "auto"] as const;
+const levels = ["none", "weak", "strong", "linearizable", "auto", "default"] as const;
 /** Limits for the age of reads with the level `none`. */
 const freshnesses = ["&freshness=50ms", "&freshness=1s", "&freshness=1s&freshness_strict"] as const;
 /** Refusals after which a client asks another node. */
@@ -227,7 +227,8 @@ export class Client {
     const to = this.#choose();
     const processBefore = site.processName(to);
     const fresh = level === "none" && this.rng.chance(0.4) ? this.rng.pick(freshnesses) : "";
-    const sent = await this.#statements(to, endpoint, statements, `level=${level}${fresh}`, rest);
+    const parameters = level === "default" ? "" : `level=${level}${fresh}`;
+    const sent = await this.#statements(to, endpoint, statements, parameters, rest);
     if (fresh !== "") sim.coverage.hit(sent.reply.outcome === "done" ? "fresh read" : "read refused as stale");
     const isLocal = sent.servedBy === to && site.processName(to) === processBefore;
     const source = isLocal ? processBefore : null;
@@ -243,7 +244,7 @@ export class Client {
 
   #isNewest(level: (typeof levels)[number], servedBy: string | null, calledMs: number): boolean {
     const { site, isQuiet, sim } = this.context;
-    if (isQuiet || site.names.length === 1 || level === "strong" || level === "linearizable") return true;
+    if (isQuiet || site.names.length === 1 || ["strong", "linearizable", "default"].includes(level)) return true;
     return level !== "none" && servedBy !== null && site.isNewestAt(servedBy, calledMs, sim.nowMs);
   }
 

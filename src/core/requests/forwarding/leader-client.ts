@@ -19,6 +19,7 @@ import type { LeaderWatch } from "./leader-watch.ts";
 
 export interface ForwardingHost extends RequestContext {
   readonly cluster: ClusterState;
+  readonly copy: { readonly isReadable: boolean };
   readonly network: Network;
   readonly store: { readonly settings: { readonly current: Pick<ClusterSettings, "databases"> } };
   /** Advertised URL of this node's HTTP API. */

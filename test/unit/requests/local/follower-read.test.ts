@@ -8,7 +8,7 @@ import { localOperationsOf } from "./local-operations-of.ts";
 const caller = { isClosed: () => false, remoteAddress: "client" };
 
 /** Begins a read. `found` delivers the leader's read index, and `pass` fires the timeout for the commit. */
-function begin() {
+function begin(mayUseLeader = false) {
   const host = new HostDouble();
   const timers: (() => void)[] = [];
   const after = (_delayMs: number, run: () => void): (() => void) => {
@@ -23,6 +23,7 @@ function begin() {
     level: "linearizable",
     freshnessMs: 0,
     freshnessStrict: false,
+    mayUseLeader,
   } as const;
   const body = new TextEncoder().encode(`["SELECT 1"]`);
   let found: (index: LogIndex | Reply) => void = () => {};
@@ -82,11 +83,14 @@ test("a follower read ends immediately when its client disconnects, before or af
   expect(second.host.requestsOf("gone")).toHaveLength(1);
 });
 
-test("a follower read times out if its read index isn't committed in time", async () => {
-  const { host, reply, found, pass } = begin();
+test.for([
+  ["times out", false, { type: "error", code: "FAILED", message: "index 12: timeout waiting for fsm" }],
+  ["without a level goes to the leader", true, { type: "not-leader", isRead: true }],
+] as const)("a follower read %s if its read index isn't committed in time", async ([, mayUseLeader, expected]) => {
+  const { host, reply, found, pass } = begin(mayUseLeader);
   found(logIndex(12));
   await settled();
   pass();
   host.task.refused("gone");
-  expect(await reply).toEqual({ type: "error", code: "FAILED", message: "index 12: timeout waiting for fsm" });
+  expect(await reply).toEqual(expected);
 });
