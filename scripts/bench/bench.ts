@@ -14,6 +14,7 @@ import { fillLargeTable, largeTableRows } from "./large-table.ts";
 import { hasWrk } from "./load.ts";
 import { figuresOf, merged, selectionOf, summaryOf, withFigures } from "./pages.ts";
 import { quietRows, quietTables, runQuiet } from "./quiet.ts";
+import { readLevelsContest } from "./read-levels.ts";
 import { pooled, type Result, short, table } from "./report.ts";
 import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
@@ -25,7 +26,7 @@ const usage = `npm run bench -- OPTIONS (defaults are in parentheses)
   --write             replace the measured rows in the manual and in README.md
   --only PATTERN      measure only the rows whose "table: row" matches this regular expression, such as "quiet"
   --runs N            measure N times with new processes, and mark the ratios that differ (1, or 2 with --write; quiet nodes once)
-  --turns N           turns of each contestant for each row and run (5; 3 for quiet nodes; at most 3 for features)
+  --turns N           turns of each contestant for each row and run (5; 3 for quiet nodes; at most 3 for features and 2 for read levels)
   --seconds N         length of a turn of load (3)
   --pause N           seconds without requests, for quiet nodes (45)
   --rows N            size of the table that is read, updated and indexed (500000); the large table and heavy SQL have twice as many, a quiet one 40 %
@@ -91,6 +92,7 @@ if (others.length > 0) {
     { title: "a large table", nodes: 1, contestants, rows: largeTableRows, fill: fillLargeTable },
     ...heavySqlContests(contestants),
     { title: "three nodes", nodes: 3, contestants, rows: clusterRows },
+    readLevelsContest(contestants),
   );
 }
 if (rqlited !== null || values.features) contests.push(...featureContests(singleFile));

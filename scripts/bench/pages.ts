@@ -2,6 +2,7 @@
  * Publishes figures. The reference page holds all of them as a series of reports, each of which is a list of conditions
  * followed by the tables that were measured under them. The page for users and the README repeat some rows.
  */
+import { readLevelRows, readLevelsTitle } from "./read-levels.ts";
 import { disagreementMark, markdown } from "./report.ts";
 
 /** A table's title and a row's name, and the row's label if it differs from the name. */
@@ -45,6 +46,10 @@ export const userTables: readonly { readonly head: readonly string[]; readonly c
       ["three nodes", "time without writes after the leader is killed"],
       ["a large table", "peak resident memory", "peak memory under load on 200 MB"],
     ],
+  },
+  {
+    head: ["point reads on three nodes, by level", "quolite", "rqlite", "quolite is"],
+    choices: readLevelRows.map(({ name }) => [readLevelsTitle, name]),
   },
   {
     head: [features, "with the feature", "baseline", "the feature is"],

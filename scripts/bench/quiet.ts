@@ -27,7 +27,7 @@ const ownerCount = ({ tableRows }: Subject): number => Math.ceil(tableRows / row
 
 /** Both statements have one parameter, from 1 to `keyMax`. Every correct answer contains `expected`. */
 const read = {
-  path: "/db/query",
+  path: "/db/query?level=weak",
   sql: `SELECT * FROM items WHERE owner = ? ORDER BY id LIMIT ${rowsPerOwner}`,
   keyMax: ownerCount,
   expected: `"values":[[`,

@@ -18,7 +18,7 @@ export interface Subject {
 export interface Row {
   readonly name: string;
   readonly unit: Unit;
-  /** True if the row measures a start or a state. All others are warmed up until they are steady. */
+  /** True if the row measures a start or a state, or if its contest warms it up. All others are warmed up until they are steady. */
   readonly isCold?: boolean;
   /** True if the figure is a result of the rows before it, so that it means something else without them. */
   readonly needsEarlierRows?: boolean;
@@ -130,7 +130,7 @@ export const loadRows: readonly Row[] = [
 function longRead(name: string, sql: string): Row {
   const measure = async (subject: Subject): Promise<number> => {
     const url = await leaderUrl(subject);
-    return elapsedMs(() => query(url, sql));
+    return elapsedMs(() => query(url, sql, "?level=weak"));
   };
   return { name, unit: " ms", measure };
 }

@@ -152,7 +152,7 @@ type Plan = readonly [bases: readonly Base[], name: string, change: Change, setu
 
 const parameters = (bases: readonly Base[], ...queries: readonly string[]): readonly Plan[] =>
   queries.map((query) => [bases, `\`${query}\``, withQuery(query)]);
-const levels = ["none", "auto", "linearizable", "strong", "none&freshness=1m&freshness_strict"].map(
+const levels = ["none", "weak", "auto", "linearizable", "strong", "none&freshness=1m&freshness_strict"].map(
   (level) => `level=${level}`,
 );
 const search = "SELECT name FROM search WHERE search MATCH ?";
@@ -197,8 +197,9 @@ const withRqlite: readonly Plan[] = [
   [both, "2,000 tables", same, setups.tables],
   [both, "a password", signedIn(() => basic("app", password)), setups.users],
   [both, "a client certificate", same, setups.tls],
-  [both, "three nodes", same, setups.cluster],
-  [both, "a follower", atFollower, setups.cluster],
+  [[write], "three nodes", same, setups.cluster],
+  [[read], "three nodes with `level=weak`", withQuery("level=weak"), setups.cluster],
+  [[write], "a follower", atFollower, setups.cluster],
   ...levels.map(
     (level): Plan => [
       [read],
@@ -212,6 +213,9 @@ const withRqlite: readonly Plan[] = [
 ];
 
 const withoutRqlite: readonly Plan[] = [
+  // rqlite's default level promises less.
+  [[read], "three nodes", same, setups.cluster],
+  [[read], "a follower", atFollower, setups.cluster],
   ...parameters([read, page], "exact", "rows_max=1000", "value_max=50", "fmt=csv", "fmt=ndjson"),
   ...parameters([page], "fmt=csv&lossless", "fmt=csv&bom&separator=semicolon&decimal=comma"),
   [[read], "libSQL's protocol", overHrana((serial) => select(keyOf(serial)))],

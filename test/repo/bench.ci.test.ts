@@ -16,6 +16,7 @@ import {
   withFigures,
 } from "../../scripts/bench/pages.ts";
 import { quietRows, quietTables } from "../../scripts/bench/quiet.ts";
+import { readLevelsContest } from "../../scripts/bench/read-levels.ts";
 import { cells, pooled, table } from "../../scripts/bench/report.ts";
 import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
 import { isFlagged, isSuspect } from "../../scripts/bench/sweep-report.ts";
@@ -35,6 +36,7 @@ describe("figures", () => {
       { title: "one node", rows: singleNodeRows },
       { title: "a large table", rows: largeTableRows },
       { title: "three nodes", rows: clusterRows },
+      readLevelsContest([]),
       ...heavySqlContests([]),
       ...featureContests({ name: "executable", runtime: "compiled" }),
     ].flatMap(({ title, rows }) => rows.map(({ name }) => `${title}: ${name}`));
