@@ -122,6 +122,7 @@ const layout: Record<Directory, readonly Row[]> = {
     ["secured", "identity"],
     ["second-cluster", "identity"],
     ["scope", "identity"],
+    ["lost-entries", "identity"],
     [/^[a-z-]+\.(?:conflict|standby)$/, "identity"],
   ],
   lock: [["held", "lock"]],

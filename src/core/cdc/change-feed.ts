@@ -2,7 +2,7 @@ import { joinBytes } from "../base/mod.ts";
 import type { ChangesCall, RowChanges, RowPosition } from "../service/mod.ts";
 import type { ChangedTable, ResetReason } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
-import { type EventFormat, encodeEvent, eventId } from "./event-text.ts";
+import { type EventFormat, encodeEvent, eventId, type FeedHistory } from "./event-text.ts";
 
 /** Size limits for one part of a commit, and for one batch of events sent to a client. */
 const partLimits = { rowsMax: 1_000, bytesMax: 256 * 1024 };
@@ -39,15 +39,13 @@ export class FeedForm implements ChangeSelection {
     return name === this.#database;
   }
 
-  hasTable({ name, isInternal }: ChangedTable): boolean {
+  hasTable({ name, isInternal }: Pick<ChangedTable, "name" | "isInternal">): boolean {
     return this.#tables === null ? !isInternal : this.#tables.has(name.toLowerCase());
   }
 }
 
-export interface FeedNode {
+export interface FeedNode extends FeedHistory {
   readonly rowChanges: RowChanges;
-  /** Names the history of the committed entries. Another cluster has another one, and so has this cluster after a recovery. */
-  readonly history: string;
 }
 
 /** A client's position in the feed. */
@@ -133,7 +131,7 @@ export class ChangeFeed {
   }
 
   #event(format: EventFormat, type: string, place: RowPosition, data: object): Uint8Array<ArrayBuffer> {
-    const id = eventId(place, this.#node.history);
+    const id = eventId(place, this.#node);
     return encodeEvent(format, { type, id, data: encoder.encode(JSON.stringify(data)) });
   }
 
@@ -168,7 +166,7 @@ export class ChangeFeed {
           readBytes += reader.piece.changes.length;
           if (!reader.isAtEnd && reset === undefined) this.#begin(next, reader);
           place = { ...next, isBegun: hasMore && (place.isBegun || json !== null) };
-          const id = eventId(place, this.#node.history);
+          const id = eventId(place, this.#node);
           if (json !== null) add(encodeEvent(form.format, { type: "commit", id, data: json }));
           if (reset !== undefined) add(this.reset(place, form, { reason: reset }));
           if (reset === "dropped") return { events: joinBytes(events), next: place, isNewest, isDropped: true };

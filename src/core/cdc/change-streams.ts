@@ -135,10 +135,9 @@ export class ChangeStreams {
   }
 
   #wantedStart({ since, lastEventId }: ChangesCall): StreamStart {
-    const { commitIndex, history } = this.#node;
-    const newest = { index: commitIndex, row: 0 };
+    const newest = { index: this.#node.commitIndex, row: 0 };
     if (lastEventId === null) return { place: since === null ? newest : { index: since, row: 0 }, reset: null };
-    const place = placeOf(lastEventId, history);
+    const place = placeOf(lastEventId, this.#node);
     return { place: place ?? newest, reset: place === null ? { reason: "cluster" } : null };
   }
 

@@ -10,13 +10,14 @@ import {
   type RowValue,
   type SchemaChange,
 } from "../storage/rows/mod.ts";
+import { type CopyReset, resetsOf, type TableFilter } from "./copy-resets.ts";
 
 /** Which changes a receiver wants, and in what format. */
 export interface ChangeSelection {
   /** Null stands for the default database. */
   hasDatabase(name: string | null): boolean;
-  hasTable(table: ChangedTable): boolean;
-  /** Whether to include schema changes and resets of named databases. */
+  readonly hasTable: TableFilter;
+  /** Whether schema changes are events, and the reset of a named database ends the commit. Otherwise both are listed in `reset`. */
   readonly hasSchema: boolean;
   /** Omits column values, except for the primary keys of tables without row IDs. */
   readonly rowIdsOnly: boolean;
@@ -39,6 +40,12 @@ interface CommitPart {
   readonly hasMore: boolean;
   /** Present if the commit has replaced the receiver's database. The rest of the commit is skipped then. */
   readonly reset?: ResetReason;
+}
+
+/** An element of a commit's `reset`. `at` is the number of events that precede it. */
+interface ListedReset extends CopyReset {
+  readonly database?: string;
+  readonly at: number;
 }
 
 const encoder = new TextEncoder();
@@ -106,16 +113,22 @@ export class CommitWriter {
     output.member("events");
     output.open("[");
     let events = 0;
+    const resets: ListedReset[] = [];
     while (events < limits.rowsMax && output.length < limits.bytesMax) {
       const change = reader.next();
       if (change === null) break;
       if (!selection.hasDatabase(reader.database)) continue;
-      if ("table" in change ? !selection.hasTable(change.table) : !selection.hasSchema) continue;
+      if ("table" in change && !selection.hasTable(change.table)) continue;
+      if (!("table" in change) && !selection.hasSchema) {
+        for (const reset of resetsOf(change, selection.hasTable)) addReset(resets, reset, reader.database, events);
+        continue;
+      }
       if (change.type === "reset") return { json: null, next: { index, row: 0 }, hasMore: false, reset: change.reason };
       events++;
       this.#event(change, reader.database, selection);
     }
     output.close("]");
+    if (resets.length > 0) this.#resets(resets);
     const hasMore = !isLast || !reader.isAtEnd;
     if (hasMore || firstRow > 0) {
       output.member("row");
@@ -126,8 +139,26 @@ export class CommitWriter {
       output.ascii("true");
     }
     output.close("}");
-    const isWanted = events > 0 || (isBegun && !hasMore);
+    const isWanted = events > 0 || resets.length > 0 || (isBegun && !hasMore);
     return { json: isWanted ? output.take() : null, next: reader.place, hasMore };
+  }
+
+  #resets(resets: readonly ListedReset[]): void {
+    const output = this.#output;
+    output.member("reset");
+    output.open("[");
+    for (const { at, ...texts } of resets) {
+      output.item();
+      output.open("{");
+      for (const [name, text] of Object.entries(texts)) {
+        output.member(name);
+        output.text(text);
+      }
+      output.member("at");
+      output.integer(at);
+      output.close("}");
+    }
+    output.close("]");
   }
 
   #event(change: RowChange | SchemaChange, database: string | null, selection: ChangeSelection): void {
@@ -225,6 +256,12 @@ export class CommitWriter {
     else if (Number.isFinite(value)) output.real(value);
     else output.ascii(`"${value}"`);
   }
+}
+
+/** Skips a repetition, because the rename of a database is recorded as two drops. */
+function addReset(resets: ListedReset[], reset: CopyReset, database: string | null, at: number): void {
+  const listed = { ...reset, ...(database !== null && { database }), at };
+  if (JSON.stringify(listed) !== JSON.stringify(resets.at(-1))) resets.push(listed);
 }
 
 /** A column whose values are in the changes. */

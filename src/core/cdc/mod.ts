@@ -3,7 +3,6 @@ export { ChangeStreams } from "./change-streams.ts";
 export { ClusterStreams } from "./cluster-streams.ts";
 export { EventStreams } from "./event-streams.ts";
 export { LiveQueries } from "./live-queries.ts";
-export { UnreportedTables } from "./unreported-tables.ts";
 export { Webhook } from "./webhook.ts";
 export type { WebhookPlan } from "./webhook-plan.ts";
 

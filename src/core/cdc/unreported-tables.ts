@@ -1,6 +1,6 @@
 /**
- * SQLite reports no row changes for virtual tables and views, so a receiver that selects one waits in vain. That is no error, because its
- * other tables work, but it deserves a warning. Clients can create tables and open streams at will, so the warnings are rate-limited.
+ * SQLite reports no row changes for virtual tables, so a webhook whose filter matches one waits in vain. The filter can't be refused,
+ * because it is a pattern for future tables too. Clients can create tables at will, so the warnings are rate-limited.
  */
 import type { Clock, Logger } from "../ports/mod.ts";
 import type { ChangedTable } from "../storage/rows/mod.ts";
@@ -10,7 +10,7 @@ const warningsPerPeriod = 20;
 const nameLengthMax = 100;
 
 /** Returns the name of the FTS5 or R-Tree table to which a recorded shadow table belongs, or null for other tables. */
-export const virtualTableOf = ({ name, isInternal }: ChangedTable): string | null =>
+export const virtualTableOf = ({ name, isInternal }: Pick<ChangedTable, "name" | "isInternal">): string | null =>
   isInternal ? (/^(.+)_(?:content|docsize|config|rowid|node)$/s.exec(name)?.[1] ?? null) : null;
 
 /** Logs each warning at most once per period. */
@@ -25,14 +25,13 @@ export class UnreportedTables {
     this.#log = log;
   }
 
-  /** `selector` is the subject of the sentence, such as "a change stream". */
-  warn(selector: string, kind: "virtual table" | "view", name: string): void {
+  warn(name: string): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs >= this.#periodEndMs) {
       this.#logged.clear();
       this.#periodEndMs = nowMs + periodMs;
     }
-    const fact = `${selector} selects the ${kind} ${JSON.stringify(name.slice(0, nameLengthMax))}`;
+    const fact = `the webhook's table_filter selects the virtual table ${JSON.stringify(name.slice(0, nameLengthMax))}`;
     if (this.#logged.has(fact) || this.#logged.size >= warningsPerPeriod) return;
     this.#logged.add(fact);
     this.#log.log(

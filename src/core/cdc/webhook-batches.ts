@@ -1,8 +1,8 @@
 import { joinBytes, type LogIndex, logIndex } from "../base/mod.ts";
 import { type Clock, delay, type Timers, unlessAborted, yieldToEvents } from "../ports/mod.ts";
 import type { RowChanges } from "../service/mod.ts";
-import type { ChangedTable } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
+import type { TableFilter } from "./copy-resets.ts";
 import { type UnreportedTables, virtualTableOf } from "./unreported-tables.ts";
 import type { WebhookPlan } from "./webhook-plan.ts";
 
@@ -14,6 +14,12 @@ export interface WebhookBatch {
 }
 
 type Ports = { readonly clock: Clock; readonly timers: Timers; readonly unreported: UnreportedTables };
+/** Where delivery starts. `isUnrelated` means that the data up to that entry doesn't follow from what the receiver has got. */
+export interface WebhookStart {
+  readonly after: LogIndex;
+  readonly isUnrelated: boolean;
+}
+
 /** Called if the changes before entry `oldest` are missing. */
 type OnLost = (oldest: LogIndex) => void;
 
@@ -45,19 +51,21 @@ export class WebhookBatches {
   #reader: ChangeReader | null = null;
   #batchedIndex: LogIndex;
   #confirmedIndex: LogIndex;
+  /** The state of the reset that precedes all changes if the start is unrelated. */
+  #opening: "due" | "batched" | "done";
 
   /** `nodeId` identifies the leader that sends the batches. */
-  constructor(plan: WebhookPlan, nodeId: string, after: LogIndex, rows: RowChanges, ports: Ports, onLost: OnLost) {
+  constructor(plan: WebhookPlan, nodeId: string, start: WebhookStart, rows: RowChanges, ports: Ports, onLost: OnLost) {
+    const { after, isUnrelated } = start;
     const { tables, rowIdsOnly, serviceId } = plan;
     this.#rows = rows;
     this.#ports = ports;
     this.#plan = plan;
-    const hasTable = (table: ChangedTable): boolean => {
+    const hasTable: TableFilter = (table) => {
       if (tables === null) return !table.isInternal;
       // The filter applies to all databases and to future tables, so a virtual table is noticed when its shadow tables change.
       const virtual = virtualTableOf(table);
-      if (virtual !== null && tables.test(virtual))
-        ports.unreported.warn("the webhook's table_filter", "virtual table", virtual);
+      if (virtual !== null && tables.test(virtual)) ports.unreported.warn(virtual);
       return tables.test(table.name);
     };
     this.#selection = { hasDatabase: () => true, hasTable, hasSchema: false, rowIdsOnly, exact: false };
@@ -67,6 +75,7 @@ export class WebhookBatches {
     this.#readPosition = { index: after, row: 0, isBegun: false };
     this.#batchedIndex = after;
     this.#confirmedIndex = after;
+    this.#opening = isUnrelated ? "due" : "done";
   }
 
   /** The entry from which lag is measured. Unlike `confirmedIndex`, it doesn't count entries that changed no rows as lag. */
@@ -78,8 +87,14 @@ export class WebhookBatches {
     return this.#confirmedIndex;
   }
 
+  /** False until the opening reset is acknowledged, because the next leader sends it only if no position is saved. */
+  get maySave(): boolean {
+    return this.#opening === "done";
+  }
+
   /** Called when the receiver has acknowledged the last batch. */
   confirm(): void {
+    this.#opening = "done";
     this.#confirmedIndex = this.#batchedIndex;
   }
 
@@ -131,8 +146,12 @@ export class WebhookBatches {
     }
   }
 
-  /** Returns the next item, "skipped" if the next changes are filtered out or gone, or "end" if there are no more. */
+  /** Returns the next item, "skipped" if the next changes are filtered out, or "end" if there are no more. */
   async #readItem(signal: AbortSignal): Promise<Uint8Array | "skipped" | "end"> {
+    if (this.#opening === "due") {
+      this.#opening = "batched";
+      return this.#resetAt(this.#readPosition.index, "cluster");
+    }
     const read = this.#reader ?? (await this.#rows.read(this.#readPosition));
     // A read can outlast the leadership, and its result is then the next leader's to report.
     signal.throwIfAborted();
@@ -148,10 +167,10 @@ export class WebhookBatches {
         return json ?? "skipped";
       }
       case "loaded":
-        return this.#skipTo(read.index);
+        return this.#resetAt(read.index, "load");
       case "missing":
         this.#onLost(read.oldest);
-        return this.#skipTo(logIndex(read.oldest - 1));
+        return this.#resetAt(logIndex(read.oldest - 1), "gap");
       case "end":
         if (read.index > this.#readPosition.index && this.#readPosition.row === 0)
           this.#readPosition = { ...this.#readPosition, index: read.index };
@@ -159,9 +178,11 @@ export class WebhookBatches {
     }
   }
 
-  #skipTo(index: LogIndex): "skipped" {
+  /** Moves behind the entry, and returns an item that resets all databases. No commit time is recorded for these, so it has the current time. */
+  #resetAt(index: LogIndex, reason: "load" | "gap" | "cluster"): Uint8Array {
     this.#readPosition = { index, row: 0, isBegun: false };
     this.#batchedIndex = index;
-    return "skipped";
+    const item = { index, commit_timestamp: this.#ports.clock.nowMs(), events: [], reset: [{ reason, at: 0 }] };
+    return encoder.encode(JSON.stringify(item));
   }
 }

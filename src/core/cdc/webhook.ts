@@ -2,7 +2,7 @@ import { type LogIndex, messageOf, type Term } from "../base/mod.ts";
 import { delay } from "../ports/mod.ts";
 import type { PlainObject, RowChanges, SettingsService } from "../service/mod.ts";
 import { UnreportedTables } from "./unreported-tables.ts";
-import { WebhookBatches } from "./webhook-batches.ts";
+import { WebhookBatches, type WebhookStart } from "./webhook-batches.ts";
 import type { WebhookPlan } from "./webhook-plan.ts";
 import { logModule, type WebhookCounters, type WebhookPorts, WebhookSender } from "./webhook-sender.ts";
 
@@ -13,6 +13,10 @@ interface WebhookNode {
   readonly commitIndex: LogIndex;
   /** The term in which this node is the leader, or null if it isn't. */
   readonly leadingTerm: Term | null;
+  /** False until the first write or load. */
+  readonly hasData: boolean;
+  /** Whether this node leads the first term after a recovery, which may have lost changes that the receiver has. */
+  readonly leadsRecovery: boolean;
   /** Interval between calls of `keepCapturing`. */
   readonly renewMs: number;
   /** Confirms leadership with a majority. Afterwards the node has everything committed before the call. */
@@ -112,10 +116,10 @@ export class Webhook {
     const going = AbortSignal.any([signal, this.#finishing.signal, failed.signal]);
     const { plan, node, ports } = { plan: this.#plan, node: this.#node, ports: this.#ports };
     try {
-      const after = await this.#begin(going);
-      if (after === null) return;
-      this.#say(`sending changes after entry ${after} to ${plan.endpoint.name}`);
-      const batches = new WebhookBatches(plan, node.id, after, node.rowChanges, ports, (oldest) => {
+      const start = await this.#begin(going);
+      if (start === null) return;
+      this.#say(`sending changes after entry ${start.after} to ${plan.endpoint.name}`);
+      const batches = new WebhookBatches(plan, node.id, start, node.rowChanges, ports, (oldest) => {
         this.gaps++;
         this.#say(`the changes before entry ${oldest} are lost: no node has them any more`);
       });
@@ -131,12 +135,16 @@ export class Webhook {
     }
   }
 
-  /** Waits until changes are recorded, and returns the entry after which to resume, or null if the signal aborts. */
-  async #begin(signal: AbortSignal): Promise<LogIndex | null> {
+  /** Waits until changes are recorded, and returns where to resume, or null if the signal aborts. */
+  async #begin(signal: AbortSignal): Promise<WebhookStart | null> {
     const { settings } = this.#node;
     for (let told = ""; !signal.aborted;) {
-      const capture = (await this.#node.confirmLeadership()) ? await settings.keepCapturing() : told;
-      if (typeof capture !== "string") return settings.current.webhook?.through ?? capture.since;
+      const isLeader = await this.#node.confirmLeadership();
+      // Data that precedes the first delivery may be a restored backup, of which the receiver mirrors a later state.
+      const isUnrelated = this.#node.leadsRecovery || (settings.current.webhook === null && this.#node.hasData);
+      const capture = isLeader ? await settings.keepCapturing() : told;
+      if (typeof capture !== "string")
+        return { after: settings.current.webhook?.through ?? capture.since, isUnrelated };
       if (capture !== told) this.#say(`changes can't be sent yet: ${capture}`);
       told = capture;
       this.#isRefused = told !== "";
@@ -169,9 +177,9 @@ export class Webhook {
     }
   }
 
-  async #save({ confirmedIndex: through }: WebhookBatches, term: Term): Promise<void> {
+  async #save({ confirmedIndex: through, maySave }: WebhookBatches, term: Term): Promise<void> {
     const { settings } = this.#node;
-    if (settings.current.webhook?.through === through) return;
+    if (!maySave || settings.current.webhook?.through === through) return;
     await settings.saveWebhook({ through, timeMs: this.#ports.clock.nowMs() }, term);
   }
 

@@ -97,6 +97,12 @@ export class ChangesWebhook {
       get leadingTerm() {
         return host.isOpen && cluster.role === "leader" ? cluster.term : null;
       },
+      get hasData() {
+        return host.databaseBytes > 0;
+      },
+      get leadsRecovery() {
+        return cluster.isRecoveryTerm;
+      },
       confirmLeadership: async () => (await local.readIndex(null, ownCaller)).type === "index",
       onLeaderChange: (changed: () => void) => cluster.watch(changed),
     };

@@ -95,6 +95,34 @@ test.for(
   expectKept();
 });
 
+/** Returns the first event of a change stream over HTTP. */
+async function firstEvent(db: Database, lastEventId?: string): Promise<{ type: string; id: string }> {
+  const headers = { accept: "application/x-ndjson", ...(lastEventId && { "last-event-id": lastEventId }) };
+  let text = "";
+  for await (const bytes of (await db.fetch("/db/changes", { headers })).body ?? []) {
+    text += Buffer.from(bytes);
+    if (text.includes("\n")) break;
+  }
+  return JSON.parse(text.slice(0, text.indexOf("\n")));
+}
+
+test("a change stream that resumes over HTTP gets a reset, even if the hub has used its position again", async () => {
+  const { replica, startReplica, restoreHub } = await afterLoss(1);
+  const lost = await firstEvent(replica);
+  await replica.close();
+  const hub = await restoreHub();
+  await firstEvent(hub);
+  await insert(hub, ["a", "b", "c", "d"]);
+  const replaced = await startReplica();
+  await shows(replaced, "old a b c d");
+  await replaced.close();
+  const restarted = await startReplica();
+  await restarted.fetch("/db/query?level=linearizable&q=SELECT+1");
+  const reset = await firstEvent(restarted, lost.id);
+  expect(reset).toMatchObject({ type: "reset", reason: "cluster" });
+  for (const db of [restarted, hub]) expect(await firstEvent(db, reset.id)).toMatchObject({ type: "position" });
+});
+
 test("only a backup keeps the lost writes if the hub's next write overwrites everything that differs", async () => {
   const { replica, link, root, restoreHub, keptPath } = await afterLoss(1);
   const changes = replica.changes()[Symbol.asyncIterator]();

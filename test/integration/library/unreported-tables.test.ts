@@ -3,7 +3,8 @@ import type { Database } from "../../../src/core/client/mod.ts";
 import { open } from "../../support/this-runtime.ts";
 
 const schema = `CREATE TABLE plain(a); CREATE VIEW shown AS SELECT * FROM plain;
-  CREATE VIRTUAL TABLE Docs USING fts5(a); CREATE VIRTUAL TABLE boxes USING rtree(id, a, b)`;
+  CREATE VIRTUAL TABLE Docs USING fts5(a); CREATE VIRTUAL TABLE boxes USING rtree(id, a, b);
+  CREATE INDEX by_a ON plain(a); CREATE TRIGGER plain AFTER INSERT ON plain BEGIN SELECT 1; END`;
 
 async function start(options: { readonly cdcConfig?: string } = {}) {
   const warnings: string[] = [];
@@ -25,22 +26,31 @@ async function follow(db: Pick<Database, "changes">, tables?: readonly string[])
   await events.return?.();
 }
 
-test("a change stream may name virtual tables and views, and the node warns once of each", async () => {
-  const { db, named, warnings } = await start();
+test("a change stream that names a table whose changes are never reported is refused", async () => {
+  const { db, named } = await start();
+  const kinds = {
+    DOCS: "a virtual table",
+    boxes: "a virtual table",
+    shown: "a view",
+    by_a: "an index",
+    docs_data: "the index of an FTS5 table",
+    sqlite_master: "a system table",
+    sqlite_sequence: "a system table",
+  };
+  for (const [name, kind] of Object.entries(kinds)) {
+    const message = `${name} is ${kind}, whose changes are never reported`;
+    for (const each of [db, named]) await expect(follow(each, ["plain", name])).rejects.toThrow(message);
+    const response = await db.fetch(`http://localhost/db/changes?tables=${name}`);
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining(message)]);
+  }
+});
+
+test("a change stream may name future tables, and the shadow tables and statistics that are recorded", async () => {
+  const { db, named } = await start();
   await follow(db);
-  for (const name of ["docs", "DOCS"]) await follow(db, [name, "plain", "missing", "docs_content"]);
-  const response = await db.fetch("http://localhost/db/changes?tables=boxes,shown");
-  expect(response.status).toBe(200);
-  await response.body?.cancel();
-  await follow(named, ["docs"]);
-  await expect
-    .poll(() => warnings)
-    .toEqual([
-      'a change stream selects the virtual table "Docs"',
-      'a change stream selects the view "shown"',
-      'a change stream selects the virtual table "boxes"',
-      'a change stream of database named selects the virtual table "Docs"',
-    ]);
+  await follow(db, ["plain", "missing", "docs_content", "boxes_node", "boxes_data", "sqlite_stat1"]);
+  await named.exec("DROP VIEW shown; CREATE TABLE shown(a)");
+  await follow(named, ["shown"]);
 });
 
 test("the node warns when a virtual table changes that the webhook's filter selects", async () => {

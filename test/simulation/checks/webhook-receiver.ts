@@ -6,6 +6,7 @@ interface Item {
   readonly row?: number;
   readonly more?: boolean;
   readonly events: readonly unknown[];
+  readonly reset?: readonly { readonly reason: string }[];
 }
 
 /** Flag of the nodes that send changes to the receiver. */
@@ -52,7 +53,9 @@ export class WebhookReceiver {
     }
   }
 
-  #take({ index, row = 0, more = false, events }: Item): void {
+  #take({ index, row = 0, more = false, events, reset = [] }: Item): void {
+    // These stand for no entry, and another leader may put them elsewhere.
+    if (reset.some(({ reason }) => reason === "cluster" || reason === "gap")) return;
     const known = this.#entries.get(index);
     if (known === undefined) {
       const place = `entry ${index}, row ${row}, after entry ${this.#highest}`;

@@ -32,7 +32,7 @@ let renewals: number;
 let hasLeader: boolean;
 const logged: string[] = [];
 
-function start(streamsMax = 100): void {
+function start(streamsMax = 100, lostEntries = { replacements: 0, through: logIndex(0) }): void {
   time = new VirtualTime();
   rows = new RecordedChanges();
   streams = new EventStreams(streamsMax, time);
@@ -51,6 +51,7 @@ function start(streamsMax = 100): void {
     rowChanges: rows,
     settings,
     history,
+    lostEntries,
     get commitIndex() {
       return rows.commitIndex;
     },
@@ -284,6 +285,23 @@ describe("change stream resets", () => {
         ["reset", 1, "cluster"],
         ["position", 1],
       ]);
+  });
+
+  test("after the node has replaced its data, an ID that may be from the lost entries gets one reset", async () => {
+    start(100, { replacements: 2, through: logIndex(2) });
+    const begin = async (lastEventId: string) => (await (await follow({ lastEventId })).read())[0];
+    rows.commit(insert(items, 1, "nut"));
+    for (const id of [`1-${history}`, `1-${history}.1`, `2.7-${history}`])
+      expect(await begin(id)).toMatchObject({ type: "reset", reason: "cluster", id: `1-${history}.2` });
+    expect(await begin(`1-${history}.2`)).toMatchObject({ type: "position", index: 1 });
+    for (const id of [2, 3]) rows.commit(insert(items, id, "nut"));
+    expect(await begin(`3-${history}`)).toEqual({ type: "position", id: `3-${history}`, index: 3 });
+  });
+
+  test("a change stream resumes with an ID from a node that has replaced its data", async () => {
+    rows.commit(insert(items, 1, "nut"));
+    const client = await follow({ lastEventId: `1-${history}.1` });
+    expect(await client.read()).toEqual([{ type: "position", id: `1-${history}`, index: 1 }]);
   });
 
   test("a change stream sends a reset for a position ahead of the cluster, but waits if only this node lags", async () => {

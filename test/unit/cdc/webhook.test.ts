@@ -13,6 +13,7 @@ interface Received {
     readonly row?: number;
     readonly more?: boolean;
     readonly events: readonly unknown[];
+    readonly reset?: readonly unknown[];
   }[];
 }
 
@@ -35,6 +36,8 @@ class Cluster {
   answer: (request: Received) => Answer = () => 200;
   settings: ClusterSettings = { capture: { since: logIndex(0) }, webhook: null };
   saves = 0;
+  hasData = false;
+  leadsRecovery = false;
   leadingTerm: Term | null = term(1);
   #leaderChanged = new Set<() => void>();
 
@@ -58,6 +61,8 @@ class Cluster {
       get leadingTerm(): Term | null {
         return cluster.leadingTerm;
       },
+      hasData: this.hasData,
+      leadsRecovery: this.leadsRecovery,
       renewMs: 60_000,
       confirmLeadership: async () => true,
       onLeaderChange: (changed: () => void) => {
@@ -103,6 +108,10 @@ class Cluster {
       throw new HttpClientError("timeout", "no response in time");
     }
     return { status, statusText: "", headers: new Map(), body: new Response("").body ?? new ReadableStream() };
+  }
+
+  get resets(): readonly unknown[] {
+    return this.received.flatMap(({ payload }) => payload.flatMap(({ reset = [] }) => reset));
   }
 
   get indexes(): readonly unknown[] {
@@ -192,6 +201,62 @@ describe("the webhook", () => {
     cluster.rows.commit(insert(items, 1, "x"));
     await pass(10_000);
     expect([cluster.saves, cluster.settings.webhook?.through]).toEqual([2, cluster.rows.commitIndex - 1]);
+  });
+});
+
+describe("the webhook's resets", () => {
+  const dropped = (table: string) => ({ reason: "dropped", table, at: 0 });
+
+  test.for([
+    ["DROP TABLE items", [dropped("items")]],
+    ['/* a */ drop table if exists main."it""ems"', [dropped('it"ems')]],
+    ["ALTER TABLE main.[items] RENAME TO 'to'", [dropped("items"), { reason: "created", table: "to", at: 0 }]],
+    ["ALTER TABLE items RENAME name TO title", [{ reason: "altered", table: "items", at: 0 }]],
+    ["ALTER TABLE items DROP COLUMN name", [{ reason: "altered", table: "items", at: 0 }]],
+    ["DROP TABLE sqlite_stat1", []],
+    ["DROP TABLE _quolite_import_1", []],
+    ["DROP INDEX items", []],
+    ["CREATE TABLE items(a)", []],
+  ] as const)("%s", async ([sql, resets]) => {
+    cluster.start();
+    cluster.rows.commit(sql);
+    await pass(500);
+    expect(cluster.resets).toEqual(resets);
+    expect(cluster.received).toHaveLength(Math.min(1, resets.length));
+  });
+
+  test("a reset keeps its place among the events of one item, and obeys the filter", async () => {
+    cluster.start(`{"endpoint": "stdout", "table_filter": "^items$"}`);
+    cluster.rows.commit(insert(items, 1, "x"), "DROP TABLE notes", "DROP TABLE items", insert(items, 2, "x"));
+    await pass(500);
+    expect([cluster.indexes, cluster.resets]).toEqual([[[1]], [{ ...dropped("items"), at: 1 }]]);
+  });
+
+  test.for([
+    ["a load", () => cluster.rows.load(), "load"],
+    ["data that precedes the first delivery", () => Object.assign(cluster, { hasData: true }), "cluster"],
+  ] as const)("the next leader repeats the unacknowledged reset for %s", async ([, prepare, reason]) => {
+    prepare();
+    cluster.answer = () => 500;
+    cluster.start();
+    await pass(3_000);
+    cluster.elect(null);
+    await pass(1_000);
+    cluster.received.length = 0;
+    cluster.answer = () => 200;
+    for (const number of [2, 3]) {
+      cluster.elect(number);
+      await pass(3_000);
+    }
+    expect(cluster.resets).toEqual([{ reason, at: 0 }]);
+  });
+
+  test("the leader of a recovery sends a reset", async () => {
+    cluster.settings = { capture: { since: logIndex(0) }, webhook: { through: logIndex(0), timeMs: 0 } };
+    cluster.leadsRecovery = true;
+    cluster.start();
+    await pass(500);
+    expect(cluster.resets).toEqual([{ reason: "cluster", at: 0 }]);
   });
 });
 
@@ -327,7 +392,8 @@ describe("the webhook across leader changes", () => {
     await pass(500);
     cluster.rows.commit(insert(items, 6, "x"));
     await pass(500);
-    expect(cluster.indexes).toEqual([[4, 5], [6]]);
+    expect(cluster.indexes).toEqual([[3, 4, 5], [6]]);
+    expect(cluster.resets).toEqual([{ reason: "gap", at: 0 }]);
     expect(webhook.gaps).toBe(1);
     expect(cluster.logged).toContain("the changes before entry 4 are lost: no node has them any more");
   });

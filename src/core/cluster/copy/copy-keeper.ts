@@ -36,6 +36,7 @@ import {
 } from "./copy-state.ts";
 import type { DamagePolicy } from "./damage-policy.ts";
 import { HistoryCheck } from "./history-check.ts";
+import { type LostEntries, readLostEntries } from "./lost-entries.ts";
 import { leaveMark } from "./marks.ts";
 import { notOpen, Replacement } from "./replacement.ts";
 import { isRecordedReplica, markDamaged, mayVote, ReplicaRecord, unlessFileError } from "./replica-record.ts";
@@ -76,6 +77,8 @@ export class CopyKeeper {
   /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
   problem: string | null = null;
   readonly age: CopyAge;
+  /** As of the start, because the old copy is served until the end of the run that replaces it. */
+  readonly lostEntries: LostEntries;
   readonly #host: CopyHost;
   readonly #options: CopyKeeperOptions;
   readonly #historyCheck: HistoryCheck;
@@ -98,6 +101,7 @@ export class CopyKeeper {
       this.#replacement.problem = null;
     });
     this.age = new CopyAge({ node, cluster, saveMark: options.saveMark }, options.ports);
+    this.lostEntries = readLostEntries(options.ports.files, options.config.dataDir);
     this.#historyCheck = new HistoryCheck(host, this, options.log);
     this.#replacement = new Replacement(host, options);
   }

@@ -9,6 +9,7 @@ import type { EntryId } from "../../consensus/raft/mod.ts";
 import { delay, isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { FetchedSnapshot } from "../replication/mod.ts";
 import type { CopyHost } from "./copy-host.ts";
+import { recordLostEntries } from "./lost-entries.ts";
 import { saveDatabase } from "./saved-copies.ts";
 
 interface ReplacementOptions {
@@ -72,7 +73,7 @@ export class Replacement {
     const own = host.store.history.shape;
     this.problem = own.pageCount === 0 || own.checksum === shape.checksum ? null : await this.#keepOldCopy();
     if (!host.isOpen) return notOpen;
-    let error = this.problem;
+    let error = this.problem ?? this.#recordLoss();
     error ??= await new Promise<string | null>((resolve) => {
       this.#staged = resolve;
       host.toBackground({ type: "stage-replacement", snapshot: shape, file });
@@ -80,6 +81,17 @@ export class Replacement {
     if (error === null) this.#options.restart("replacement");
     else host.toBackground({ type: "image-reuse", file });
     return error;
+  }
+
+  /** Returns the reason for a failure. */
+  #recordLoss(): string | null {
+    const { commitIndex } = this.#host.node;
+    try {
+      if (commitIndex > 0) recordLostEntries(this.#options.ports.files, this.#options.config.dataDir, commitIndex);
+      return null;
+    } catch (error) {
+      return `failed to record the entries that this node gives up: ${messageOf(error)}`;
+    }
   }
 
   /** Resolves with the reason for a failure. */

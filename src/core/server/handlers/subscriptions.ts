@@ -1,5 +1,5 @@
 import { createHasher, memoryShare, type ProcessMemory } from "../../base/mod.ts";
-import type { ChangeStreams, ClusterStreams, EventStreams, LiveQueries, UnreportedTables } from "../../cdc/mod.ts";
+import type { ChangeStreams, ClusterStreams, EventStreams, LiveQueries } from "../../cdc/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Logger, RuntimePorts } from "../../ports/mod.ts";
@@ -20,8 +20,9 @@ import {
   type SettingsService,
   type WatchCall,
 } from "../../service/mod.ts";
-import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, type DatabaseChoice, plainOptions, refusal } from "../../sql/results/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
+import { type SchemaObject, silentTableError, silentTablesSql } from "./silent-tables.ts";
 
 /** Limit on event streams of all kinds together. */
 const streamsMax = 1_024;
@@ -33,8 +34,8 @@ const eventBytesMax = 32 * 1024 * 1024;
 const eventBytesLeast = 1024 * 1024;
 /** Timeout for catching up with the leader. */
 const catchUpMsMax = 10_000;
-/** Lists virtual tables and views. */
-const unreportedSql = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view') AND rootpage = 0";
+/** The same for checking a stream's tables, which must not hold up a node that is cut off. */
+const schemaWaitMsMax = 1_000;
 
 interface StreamedNode {
   readonly host: NodeHost;
@@ -50,7 +51,6 @@ interface Loaded {
   readonly queries: LiveQueries;
   readonly changes: ChangeStreams;
   readonly cluster: ClusterStreams;
-  readonly unreported: UnreportedTables;
 }
 
 /** Live queries, change streams and cluster streams. Their code is loaded lazily, for the first client. */
@@ -58,6 +58,7 @@ export class Subscriptions {
   readonly #load: () => Promise<Loaded>;
   readonly #service: Pick<Service, "submit">;
   readonly #identities: StreamedNode["identities"];
+  readonly #cluster: NodeHost["cluster"];
   #loaded: Promise<Loaded> | null = null;
   #isStopping = false;
 
@@ -71,6 +72,7 @@ export class Subscriptions {
   ) {
     this.#service = service;
     this.#identities = identities;
+    this.#cluster = host.cluster;
     const share = (bytesMax: number, least: number): number => memoryShare(memoryBytesMax, bytesMax, least);
     this.#load = async () => {
       const [cdc, hasher] = await Promise.all([import("../../cdc/mod.ts"), createHasher()]);
@@ -83,6 +85,7 @@ export class Subscriptions {
         rowChanges,
         settings,
         renewMs,
+        lostEntries: host.copy.lostEntries,
         get history() {
           return host.historyAt(host.node.commitTerm);
         },
@@ -96,14 +99,13 @@ export class Subscriptions {
         queries: new cdc.LiveQueries(watched, { clock, timers, hasher }, streams, resultBytes),
         changes: new cdc.ChangeStreams(followed, { timers, log }, streams, share(eventBytesMax, eventBytesLeast)),
         cluster: new cdc.ClusterStreams(clusterWatch, timers, streams),
-        unreported: new cdc.UnreportedTables({ clock, log }),
       };
     };
   }
 
   async watch(call: WatchCall, caller: Caller): Promise<EventsReply> {
-    const refusal = await this.#refusalOf(call.options, caller);
-    if (refusal !== null) return refusal;
+    const refused = await this.#refusalOf(call.options, caller);
+    if (refused !== null) return refused;
     this.#loaded ??= this.#load();
     const { database, isConfined } = call.options;
     // Only a confined user is pinned to the database's identity. Others may access any database, so their queries follow the name.
@@ -113,28 +115,20 @@ export class Subscriptions {
   }
 
   async changes(call: ChangesCall, caller: Caller): Promise<EventsReply> {
-    const refusal = await this.#refusalOf(call, caller);
-    if (refusal !== null) return refusal;
+    const refused = (await this.#refusalOf(call, caller)) ?? (await this.#refusalOfTables(call, caller));
+    if (refused !== null) return refused;
     this.#loaded ??= this.#load();
-    const { changes, unreported } = await this.#loaded;
-    const reply = await changes.open(call, caller);
-    if (reply.type === "stream") void this.#warnOfUnreported(call, unreported);
-    return reply;
+    return (await this.#loaded).changes.open(call, caller);
   }
 
-  /** Reads this node's copy of the schema. The stream doesn't wait for that, and a failure only costs the warning. */
-  async #warnOfUnreported(call: ChangesCall, unreported: UnreportedTables): Promise<void> {
-    const { database, tables } = call;
-    if (tables === null) return;
-    const selected = new Set(tables.map((name) => name.toLowerCase()));
+  /** Returns a 400 if the stream names a table whose changes are never reported. A node that can't catch up goes by the schema that it has. */
+  async #refusalOfTables(call: ChangesCall, caller: Caller): Promise<Refusal | null> {
+    if (call.tables === null) return null;
+    if (this.#cluster.leader !== null) await read(this.#service, "linearizable", call, caller, schemaWaitMsMax);
     const options = internalOptions("none", { ...plainOptions, ...choiceOf(call) }, catchUpMsMax);
-    const rows = await new OwnSql(this.#service, housekeeper).query<readonly [string, string]>(
-      [unreportedSql],
-      options,
-    );
-    const selector = database === undefined ? "a change stream" : `a change stream of database ${database}`;
-    for (const [name, type] of rows.ok ? rows.value : [])
-      if (selected.has(name.toLowerCase())) unreported.warn(selector, type === "view" ? type : "virtual table", name);
+    const schema = await new OwnSql(this.#service, housekeeper).query<SchemaObject>([silentTablesSql], options);
+    const error = silentTableError(call.tables, schema.ok ? schema.value : []);
+    return error === null ? null : refusal("INVALID_REQUEST", error);
   }
 
   /**
@@ -169,8 +163,9 @@ async function read(
   level: ReadLevel,
   choice: DatabaseChoice,
   caller: Caller,
+  timeoutMs = catchUpMsMax,
 ): Promise<OwnFailure | null> {
-  const options = internalOptions(level, { ...plainOptions, ...choiceOf(choice) }, catchUpMsMax);
+  const options = internalOptions(level, { ...plainOptions, ...choiceOf(choice) }, timeoutMs);
   const rows = await new OwnSql(service, caller).query(["SELECT 1"], options);
   return rows.ok ? null : rows.error;
 }

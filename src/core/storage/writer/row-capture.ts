@@ -8,7 +8,7 @@ import {
   type WriteObserver,
   type WritingStatement,
 } from "../../sql/sqlite/mod.ts";
-import { quotedName } from "../../sql/words/mod.ts";
+import { foldCase, nameOf, quotedName, readDefinitionChange, unquoted } from "../../sql/words/mod.ts";
 import type { PendingRows, RowSource } from "../files/mod.ts";
 import { RecordKind, type ResetReason } from "../rows/mod.ts";
 import { type CatalogTable, TableCatalog } from "./table-catalog.ts";
@@ -165,7 +165,7 @@ export class RowCapture implements WriteObserver {
       for (const table of created) if (!table.isInternal) this.#addCreated(connection, catalog, table);
     }
     // A PRAGMA changes the schema version only while a dump is loaded.
-    else if (kind !== "pragma") this.#addSql(sql.trim().replace(/;$/, ""));
+    else if (kind !== "pragma") this.#addSql(withStoredName(sql.trim().replace(/;$/, ""), before));
   }
 
   savepoint(number: number): void {
@@ -297,6 +297,15 @@ export class RowCapture implements WriteObserver {
         this.fail("no memory for a changed row");
     }
   }
+}
+
+/** Spells the table that a statement drops or alters as its row changes do, because a webhook's filter and receiver compare names exactly. */
+function withStoredName(sql: string, tables: TableCatalog["tables"]): string {
+  const table = readDefinitionChange(sql)?.table;
+  if (table === undefined || tables.has(unquoted(table))) return sql;
+  const written = nameOf(table);
+  const stored = [...tables.keys()].find((name) => foldCase(name) === written);
+  return stored === undefined ? sql : sql.slice(0, table.start) + quotedName(stored) + sql.slice(table.end);
 }
 
 /** Reads a column of a result row. Uses only the accessors for the value's own type, because others make SQLite convert it. */
