@@ -355,7 +355,7 @@ export class NodeTransport implements Transport {
         this.#callerUntil(null),
       );
     }
-    const options = { ...this.#requestOptions.options, exact: true, settings: source.settings };
+    const options = { ...this.#requestOptions.options, exact: true, isStrict: true, settings: source.settings };
     const pace = { intervalMs: liveIntervalMs, refreshMs: null };
     return service.watch(
       { ...call, ...pace, queries: [source.sql], options, hasPositions: true, patch: false },

@@ -87,7 +87,7 @@ async function watchQueries(
     {
       ...requestOptions,
       queries,
-      options: { ...options, transaction: false, pretty: false, timings: false, raftIndex: false },
+      options: { ...options, isStrict: true, transaction: false, pretty: false, timings: false, raftIndex: false },
       patch: search.has("patch"),
       intervalMs: interval.value ?? intervalMsDefault,
       refreshMs: refresh.value,

@@ -37,6 +37,9 @@ export const dumpStart = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n";
 /** How a dump of the default database begins if there are named ones. The node that answers the client refuses it by this comment. */
 export const partialDumpStart = `${dumpStart}-- This dump has only the default database, and none of the named ones.\n`;
 
+/** Begins the SQL of a migration. It was written for an earlier schema, so an unknown name in double quotes stays a string. */
+export const migrationMark = "/* quolite migration */";
+
 /** Name prefix of the staging tables that hold a large import until it commits. Change streams and the console omit these tables. */
 export const waitingPrefix = "_quolite_import_";
 

@@ -1,5 +1,6 @@
 /** `quolite/kysely`: a dialect for Kysely. */
 import { SqliteAdapter, SqliteIntrospector, SqliteQueryCompiler } from "kysely";
+import { protocolTexts } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import {
   type CallOptions,
@@ -50,7 +51,8 @@ class KyselyConnection {
     this.defaultMode = pool.mode;
   }
 
-  async executeQuery({ sql: text, parameters, query }: CompiledQuery, { signal }: CallOptions = {}): Promise<object> {
+  async executeQuery({ sql: given, parameters, query }: CompiledQuery, { signal }: CallOptions = {}): Promise<object> {
+    const text = this.isMigrating ? protocolTexts.migrationMark + given : given;
     try {
       if (query?.kind === "SelectQueryNode" && this.own.isPlainRead(text))
         return { rows: await this.#database.query(text, ...parameters, { signal }) };

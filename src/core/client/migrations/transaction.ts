@@ -5,6 +5,7 @@
  * for each statement whose DELETE or UPDATE can set off an action. Many steps have that PRAGMA out of habit, and a REPLACE of a parent row
  * would then delete its children. So a REPLACE gets its actions only if the step fails without them.
  */
+import { protocolTexts } from "../../base/mod.ts";
 import {
   type BatchResponse,
   encodeBatch,
@@ -72,7 +73,11 @@ function withActions(statement: StepStatement, { cascading, restricted }: StepSc
 /** Throws only if the request has failed as a whole. */
 async function attempt({ target, outer }: StepRun, body: readonly Statement[], check: Surrounding): Promise<Outcome> {
   const untilCheck = [...plain("PRAGMA foreign_keys=OFF", ...outer.before, ...check.before), ...body];
-  const batch = encodeBatch([...untilCheck.map(({ sql }) => sql), ...check.after, ...outer.after]);
+  const batch = encodeBatch([
+    ...untilCheck.map(({ sql, line }) => (line === undefined ? sql : protocolTexts.migrationMark + sql)),
+    ...check.after,
+    ...outer.after,
+  ]);
   const [outcome] = (await target.send<BatchResponse>({ requests: [batch, { type: "close" }] })).results;
   if (outcome?.type === "error") throw statementFailure(outcome.error);
   // Both lists start with the entry of BEGIN.

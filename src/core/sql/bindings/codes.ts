@@ -97,7 +97,9 @@ export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 
 /** The authorizer actions that this module handles (sqlite.org/c3ref/c_alter_table.html). */
 export const Action = {
+  createIndex: 1,
   createTable: 2,
+  createTempIndex: 3,
   createTempTable: 4,
   delete: 9,
   dropTable: 11,

@@ -11,7 +11,7 @@ import {
   plainFailure,
   type StatementError,
 } from "../results/mod.ts";
-import { noCounters, type SqlConnection, type SqlError } from "../sqlite/mod.ts";
+import { callCounters, noCounters, type SqlConnection, type SqlError } from "../sqlite/mod.ts";
 import type { StatementCollector } from "../statistics/mod.ts";
 import { insertsRows, isBlankFrom } from "../words/mod.ts";
 import { RunContext } from "./run-context.ts";
@@ -96,7 +96,7 @@ export class DirectRunner {
       if (effects.length > 0 && connection.hasDeferredViolations) break;
       const text = this.#textOf(write.sql);
       // Each write behaves like a request on a new stream, whose counters start at zero.
-      connection.restoreCounters(noCounters);
+      connection.restoreCounters(callCounters);
       connection.rowIds.release();
       const error = this.#run(connection, text, write.values, false);
       if (error !== null && inTransaction && mayLeaveRows(error)) break;
@@ -115,6 +115,7 @@ export class DirectRunner {
   /** Runs a statement in a session. Returns null if it fails or would have to wait, and may have had an effect then. */
   runIn(scope: Scope, { sql, values, wantsRows }: DirectStatement): DirectResult | null {
     const { utf8, isInsert } = this.#textOf(sql);
+    scope.connection.hasStrictNames = true;
     const prepared = scope.prepare(utf8, 0);
     const statement = prepared.ok ? prepared.value.statement : null;
     if (statement === null) return null;
@@ -134,7 +135,9 @@ export class DirectRunner {
   }
 
   #run(connection: SqlConnection, text: KnownSql, values: readonly unknown[], isRead: boolean): StatementError | null {
+    connection.hasStrictNames = true;
     const prepared = connection.prepare(text.utf8, 0);
+    connection.hasStrictNames = false;
     const { statement, tail } = prepared.ok ? prepared.value : { statement: null, tail: 0 };
     if (statement === null) return unsuitable;
     const isOfKind = isRead ? statement.readonly && !statement.outsideTransaction : statement.countsChanges;

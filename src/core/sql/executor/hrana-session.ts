@@ -11,7 +11,9 @@ import {
 } from "../request/mod.ts";
 import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
 import { type Failure, failedReply } from "../results/mod.ts";
+import { streamCounters } from "../sqlite/mod.ts";
 import { readTransactionVerb } from "../words/mod.ts";
+import { countersOf, hasStrictNames } from "./client-rules.ts";
 import type { DirectResult, DirectRunner, DirectStatement } from "./direct-runner.ts";
 import { reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
@@ -125,7 +127,7 @@ export class HranaSession<Pages> {
     context.connection.transientErrors.watch();
     context.connection.setForeignKeys(settings.foreignKeys);
     context.connection.setTableRules(settings.tableRules);
-    context.connection.restoreCounters(newStream.counters);
+    context.connection.restoreCounters(streamCounters);
     this.#context = context;
     this.#scope = new SessionScope(context, settings);
     this.#isInline = settings.isInline === true;
@@ -187,6 +189,7 @@ export class HranaSession<Pages> {
       if (!parsed.ok) return { type: "refused", message: parsed.error };
       if (parsed.value.disallowedPragma) return { type: "refused", message: disallowedPragma };
       this.#mayRest = false;
+      scope.connection.hasStrictNames = hasStrictNames(parsed.value, options);
       this.#steps = new RqliteScript(scope, endpoint, options).run(parsed.value, limit);
     } else {
       const parsed = parseHrana(format === "cursor" ? "cursor" : "pipeline", body, this.#stream, this.#memory);
@@ -196,9 +199,10 @@ export class HranaSession<Pages> {
       this.hasMoreSql = (!this.#isInline && statements.length > 1) || mayContinueAfterCommit(parsed.value);
       if (this.#isInline && (this.hasMoreSql || Object.keys(stream.settings).length > 0)) return stopped;
       if (this.#stream === null) {
-        scope.connection.restoreCounters(stream.counters);
+        scope.connection.restoreCounters(countersOf(parsed.value));
         scope.connection.settings.change(stream.settings);
       }
+      scope.connection.hasStrictNames = hasStrictNames({ hrana: parsed.value, statements }, options);
       this.#texts = texts;
       this.#mayRest = !isClosed;
       this.#isClosing = isClosed;

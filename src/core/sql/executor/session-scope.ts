@@ -54,7 +54,7 @@ export interface SessionOptions {
 /** Options that last as long as a session. */
 export interface SessionSettings {
   /** Null means the node's default. */
-  readonly foreignKeys: true | null;
+  readonly foreignKeys: boolean | null;
   /** Those of the request that has opened the session. */
   readonly tableRules?: TableRules | undefined;
   /** True on the main thread. A request that needs more than short statements halts there, and the session moves to a reader thread. */
@@ -219,7 +219,7 @@ export class SessionScope extends Scope {
     if (statement === null || isOrdinary(statement, sql.subarray(from, tail))) return prepared;
     this.isAltered = true;
     // Of the other statements, only DDL means the same on the writer, and only if no earlier PRAGMA applies to it.
-    if (statement.kind !== "other" || this.earlierForeignKeys !== null) tape?.spoil();
+    if (statement.kind !== "other" || this.earlierForeignKeys !== null || this.guardsChildRows) tape?.spoil();
     return prepared;
   }
 

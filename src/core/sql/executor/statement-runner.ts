@@ -1,7 +1,7 @@
 import { assert, type RequestId } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, beginsAsDump, DumpLoad, keepLeases, leasesIn, MigrationHistory } from "../dump/mod.ts";
-import { foreignKeysOf, type ParsedBody } from "../request/mod.ts";
+import { foreignKeysFor, type ParsedBody } from "../request/mod.ts";
 import {
   changedError,
   commitResult,
@@ -23,9 +23,10 @@ import {
   type TransactionScope,
   withLoadWarning,
 } from "../results/mod.ts";
-import { type ChangeCounters, noCounters, type SqlConnection, type SqlStatement } from "../sqlite/mod.ts";
+import type { ChangeCounters, SqlConnection, SqlStatement } from "../sqlite/mod.ts";
 import type { StatementCollector } from "../statistics/mod.ts";
 import { endsAt, readStatement, readTransactionVerb, scriptEffect } from "../words/mod.ts";
+import { hasStrictNames, initialCounters } from "./client-rules.ts";
 import { noMemoryForEntries, reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
 import { RqliteScript } from "./rqlite-script.ts";
@@ -167,8 +168,9 @@ export class StatementRunner {
   ): ReadRun | Move<"writer"> {
     const context = this.#context;
     const { connection } = context;
-    connection.setForeignKeys(foreignKeysOf(body));
+    connection.setForeignKeys(foreignKeysFor(body, options));
     connection.setTableRules(options.tableRules);
+    connection.hasStrictNames = hasStrictNames(body, options);
     context.setLimit(limit);
     // Preparing can be slow too. A request that times out meanwhile fails here instead of occupying the writer.
     if (
@@ -179,6 +181,7 @@ export class StatementRunner {
     ) {
       context.setLimit(null);
       connection.setTableRules(undefined);
+      connection.hasStrictNames = false;
       connection.resetState();
       return move("writer");
     }
@@ -194,7 +197,7 @@ export class StatementRunner {
 class Run implements ReadRun {
   readonly #scope: Scope;
   readonly #steps: Steps<JsonReply>;
-  /** The connection's own counters, saved while those of a client's stream are in effect. */
+  /** The connection's own counters, saved while the client's are in effect. */
   readonly #before: ChangeCounters | null = null;
   /** When the latest pause began. Null until the first chunk has been sent. */
   #pausedAtMs: number | null = null;
@@ -206,10 +209,11 @@ class Run implements ReadRun {
     const { hrana } = body;
     this.#scope = scope;
     connection.setTableRules(options.tableRules);
-    // The counters that other users have left would tell a limited token about their writes.
-    if (hrana !== undefined || options.tableRules !== undefined) {
+    connection.hasStrictNames = endpoint !== "load" && hasStrictNames(body, options);
+    const counters = initialCounters(body, options);
+    if (counters !== null) {
       this.#before = connection.counters();
-      connection.restoreCounters(hrana?.stream.counters ?? noCounters);
+      connection.restoreCounters(counters);
     }
     if (hrana !== undefined) {
       if (scope.kind !== "group") connection.settings.change(hrana.stream.settings);
@@ -273,6 +277,7 @@ class Run implements ReadRun {
     context.setLimit(null);
     context.clearOutput();
     connection.setTableRules(undefined);
+    connection.hasStrictNames = false;
     if (kind !== "group") connection.resetState();
     if (this.#before !== null) connection.restoreCounters(this.#before);
   }

@@ -31,7 +31,7 @@ import type { RunContext } from "./run-context.ts";
 /** A transaction's statements, including failed and undone ones, and the state of its connection at the BEGIN. */
 export interface TransactionRecord {
   readonly mode: TransactionMode;
-  readonly foreignKeys: true | null;
+  readonly foreignKeys: boolean | null;
   readonly identity: DatabaseIdentity;
   readonly tableRules?: TableRules | undefined;
   readonly counters: ChangeCounters;
@@ -83,6 +83,7 @@ function changeOf(before: bigint | number | string, after: bigint | number | str
 export class Tape implements StatementTape {
   readonly record: RecordedStatement = {
     sql: noSql,
+    hasStrictNames: false,
     bindings: [],
     drawn: [],
     rowIds: [],

@@ -103,6 +103,7 @@ export class Authorizer {
       tableGuard.note(action, first, second, trigger);
       return this.#isShort ? this.#authorizeShort(action, first, second, database, trigger) : Verdict.ok;
     }
+    this.#facts?.tableUse?.note(heap, action, first);
     if (this.author !== "client") return Verdict.ok;
     const refusal = tableGuard.rights && tableGuard.refusal(tableGuard.rights, action, first, second);
     return refusal === null ? this.#authorizeClient(action, first, second, database, trigger) : this.#refuse(refusal);
@@ -113,6 +114,7 @@ export class Authorizer {
     const facts = this.#facts;
     if (facts !== null)
       facts.searchesRows ||= action === Action.select || action === Action.update || action === Action.delete;
+    if (facts !== null && action === Action.insert) facts.insertsRows = true;
     if (facts !== null && isChange(action) && this.#owner.attached.size > 0)
       facts.writtenAlias ??= heap.stringOrNull(database);
     this.#owner.schemaFilter.note(facts, action, first, database);

@@ -20,6 +20,7 @@ import {
 } from "./compiler.ts";
 import { type InnerTableGuard, refreshSearchIndexes } from "./inner-tables.ts";
 import type { InternalSql } from "./internal-sql.ts";
+import { isMigration } from "./quoted-names.ts";
 import type { ReplayableFunctions } from "./replayable-functions.ts";
 import type { ReservedRowIds } from "./reserved-row-ids.ts";
 import { innerTablePrefixes, isShortRead, isShortWrite, notShort } from "./short-statements.ts";
@@ -63,6 +64,8 @@ export class ClientStatements {
   readonly #replayable = new Set<string>();
   /** The result of `#indexedLiterals`, with the generation of the schema for which it holds. */
   #indexed: { readonly generation: number; readonly literals: IndexedLiterals } | null = null;
+  /** The rule for the statement that is being prepared, which also holds for its rewritten texts. */
+  #hasStrictNames = false;
 
   constructor(owner: Owner, parts: Parts) {
     this.#owner = owner;
@@ -78,6 +81,8 @@ export class ClientStatements {
       return failed(owner.isAborted ? interrupted : noMemory);
     }
     if (tape !== null && !(this.#define("random") && (isShort || this.#define("randomblob")))) tape.spoil();
+    this.#hasStrictNames = tape?.original?.hasStrictNames ?? (owner.hasStrictNames && !isMigration(sql));
+    if (tape !== null) tape.record.hasStrictNames = this.#hasStrictNames;
     let prepared = this.#lookUpWithRebuildGuard(sql, from, tape);
     if (role !== "reader") prepared = this.#withRowIds(prepared, sql, from, tape);
     if (tableGuard.rights !== null) prepared = this.#withTableGuard(prepared);
@@ -205,7 +210,7 @@ export class ClientStatements {
   }
 
   #takeCached(sql: Uint8Array, from: number): Statement | null {
-    const idle = this.#cache.take(sql, from);
+    const idle = this.#cache.take(sql, from, this.#hasStrictNames);
     if (idle === null) return null;
     if (idle.info.schemaGeneration === this.#owner.schema.generation) return idle;
     this.#parts.compiler.finalize(idle);
@@ -279,7 +284,7 @@ export class ClientStatements {
 
   #compile(sql: Uint8Array, from: number, reuse: Reuse, tape: Tape): Prepared {
     const { compiler, internal } = this.#parts;
-    const compiled = compiler.compile(sql, from, reuse);
+    const compiled = compiler.compile(sql, from, reuse, this.#hasStrictNames ? "error" : "string");
     const { source, facts } = compiled;
     const tail = from + compiled.length;
     // A replay would apply a setting to the writer, even if the PRAGMA was only described, or has a syntax error after its value.

@@ -4,6 +4,7 @@ import { type StatementKind, statementKind } from "../words/mod.ts";
 import type { ConnectionOptions, PreparedText, SqlError } from "./api.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { isAnalyze } from "./parsed-schema.ts";
+import { isRequotable, requote, TableUse, withQuotingHint } from "./quoted-names.ts";
 import { SqlWindow } from "./sql-window.ts";
 import { Statement, type StatementOwner } from "./statement.ts";
 import { isReusableKind, StatementFacts, traitsOf } from "./statement-facts.ts";
@@ -19,12 +20,21 @@ export type Prepared = Outcome<PreparedText & { readonly statement: Statement | 
  */
 export type Reuse = "never" | "unlikely" | "likely";
 
+/**
+ * What an unknown name in double quotes is: a `string` as in SQLite, or an `error`. A definition gets that error only when it runs, from
+ * a `check` of its parts, which must not run themselves.
+ */
+export type UnknownNames = "string" | "error" | "check";
+
 /** The first statement in `sql` at or after the offset `from`. */
 interface Source {
   readonly sql: Uint8Array;
   readonly from: number;
   readonly kind: StatementKind;
   readonly reuse: Reuse;
+  readonly hasStrictNames: boolean;
+  /** True if SQLite gets backticks in place of the double quotes. */
+  readonly isRequoted: boolean;
 }
 
 /** SQLite's result for a source. Unless it has failed, pass it to `adopt` or `discard` before anything else is compiled. */
@@ -37,6 +47,8 @@ export interface Compilation {
   readonly place: number;
   readonly length: number;
   readonly facts: StatementFacts;
+  /** True if SQLite has got another text than the source's. */
+  readonly isChanged: boolean;
 }
 
 export interface CompilerOwner extends StatementOwner {
@@ -50,9 +62,10 @@ const uncompiled = (source: Source, error: SqlError): Compilation => ({
   place: 0,
   length: 0,
   facts: new StatementFacts(),
+  isChanged: false,
 });
 
-/** Turns SQL into the statements of one connection, and owns them until they are finalized. It neither caches nor rewrites. */
+/** Turns SQL into the statements of one connection, and owns them until they are finalized. It changes nothing but their quotes. */
 export class Compiler {
   readonly window: SqlWindow;
   readonly #owner: CompilerOwner;
@@ -66,15 +79,36 @@ export class Compiler {
     this.#options = options;
   }
 
-  compile(sql: Uint8Array, from: number, reuse: Reuse): Compilation {
+  compile(sql: Uint8Array, from: number, reuse: Reuse, unknownNames: UnknownNames = "string"): Compilation {
     const kind = statementKind(sql, from);
-    const source: Source = { sql, from, kind, reuse: isReusableKind(kind) ? reuse : "never" };
+    const source: Source = {
+      sql,
+      from,
+      kind,
+      reuse: isReusableKind(kind) ? reuse : "never",
+      hasStrictNames: unknownNames !== "string",
+      isRequoted: unknownNames === "check" || (unknownNames === "error" && isRequotable(kind, sql, from)),
+    };
     if (this.#owner.isAborted) return uncompiled(source, interrupted);
     const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this.#owner) : null;
     if (typeof refusal === "string") return uncompiled(source, { code: ResultCode.error, message: refusal });
+    const compiled = this.#compileWhole(source, null);
+    const { error } = compiled;
+    if (!compiled.isChanged || error?.code !== ResultCode.error) return compiled;
+    // The text as it was written tells whether the quotes are the cause, and gives other errors their usual words.
+    const tableUse = new TableUse();
+    const written = this.#compileWhole({ ...source, isRequoted: false }, tableUse);
+    // A table's rebuild is a migration, and has a guard of its own.
+    if (written.error !== null || tableUse.isOnlySqlite || written.facts.rebuildsTable) return written;
+    this.discard(written);
+    return { ...compiled, error: withQuotingHint(error, sql.subarray(from, from + written.length)) };
+  }
+
+  #compileWhole(source: Source, tableUse: TableUse | null): Compilation {
+    const { sql, from } = source;
     let previous: Compilation | null = null;
     for (let place = this.window.place(sql, from); place !== 0; place = this.window.grow(sql, from)) {
-      const attempt = this.#compileAt(place, source);
+      const attempt = this.#compileAt(place, source, tableUse);
       if (!this.#mayBeCutOff(attempt, previous)) return attempt;
       this.discard(attempt);
       previous = attempt;
@@ -82,10 +116,12 @@ export class Compiler {
     return uncompiled(source, this.#owner.failure(ResultCode.noMemory));
   }
 
-  #compileAt(place: number, source: Source): Compilation {
+  #compileAt(place: number, source: Source, tableUse: TableUse | null): Compilation {
     const { heap, shared, authorizer } = this.#owner;
     const facts = new StatementFacts();
-    const code = authorizer.collect(facts, () => this.#callSqlite(place, source));
+    facts.tableUse = tableUse;
+    const changedBytes = this.#requote(place, source);
+    const code = authorizer.collect(facts, () => this.#callSqlite(place, source, changedBytes));
     if (this.#owner.isAborted) return uncompiled(source, interrupted);
     const pointer = heap.word(shared.outPointer);
     const length = heap.word(shared.outPointer + 4) - place;
@@ -96,16 +132,25 @@ export class Compiler {
       place,
       length,
       facts,
+      isChanged: changedBytes > 0,
     };
   }
 
-  #callSqlite(place: number, { reuse }: Source): number {
+  /** Returns how many bytes at `place` may now differ from the source. */
+  #requote(place: number, { from, isRequoted }: Source): number {
+    return isRequoted ? requote(this.#owner.heap.view(place, this.window.end - from)) : 0;
+  }
+
+  /** Afterwards restores the `changedBytes`, because the window may be used for the same text again. */
+  #callSqlite(place: number, { sql, from, reuse }: Source, changedBytes: number): number {
     const { heap, database } = this.#owner;
     const { outPointer } = this.#owner.shared;
     const flags = reuse === "likely" ? preparePersistent : 0;
-    return heap.enter(this.#owner, () =>
+    const code = heap.enter(this.#owner, () =>
       heap.exports.sqlite3_prepare_v3(database, place, -1, flags, outPointer, outPointer + 4),
     );
+    if (changedBytes > 0) heap.bytes.set(sql.subarray(from, from + changedBytes), place);
+    return code;
   }
 
   #failure(code: number, { from }: Source): SqlError {
@@ -124,7 +169,8 @@ export class Compiler {
   /** Compiles the same text again. Returns the result in place of `compiled`, or null if that fails. */
   recompile(compiled: Compilation): Compilation | null {
     const { heap, shared } = this.#owner;
-    const code = this.#callSqlite(compiled.place, compiled.source);
+    const { place, source } = compiled;
+    const code = this.#callSqlite(place, source, this.#requote(place, source));
     if (code !== ResultCode.ok || this.#owner.isAborted) return null;
     const pointer = heap.word(shared.outPointer);
     this.discard(compiled);
@@ -136,8 +182,9 @@ export class Compiler {
   }
 
   /** Makes the statement of a compilation, or passes on its error. */
-  adopt({ source, error, pointer, length, facts }: Compilation, filteredSchema: number | null = null): Prepared {
-    const { sql, from, kind, reuse } = source;
+  adopt(compiled: Compilation, filteredSchema: number | null = null): Prepared {
+    const { source, error, pointer, length, facts, isChanged } = compiled;
+    const { sql, from, kind, reuse, hasStrictNames } = source;
     if (error !== null) return failed(error);
     if (pointer === 0) return done({ statement: null, tail: sql.length });
     const { heap, authorizer, schema } = this.#owner;
@@ -145,11 +192,14 @@ export class Compiler {
     this.#statements.push(pointer);
     const isReadonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
     const { outsideTransaction, changesSchema, isReusable } = traitsOf(kind, isReadonly, facts);
+    const text = isReusable && reuse !== "never" ? sql.slice(from) : noText;
     const statement = new Statement(this.#owner, {
       pointer,
       kind,
-      text: isReusable && reuse !== "never" ? sql.slice(from) : noText,
+      text,
       length,
+      hasStrictNames,
+      written: isChanged ? (text === noText ? sql.subarray(from) : text) : null,
       facts,
       isReadonly,
       outsideTransaction,

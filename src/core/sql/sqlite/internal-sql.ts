@@ -1,7 +1,10 @@
 import { done, failed, type Outcome, present } from "../../base/mod.ts";
+import { isTransientCode } from "../bindings/mod.ts";
 import type { SqlError, SqlStatement } from "./api.ts";
-import type { Compiler, CompilerOwner, Prepared, Reuse } from "./compiler.ts";
+import { type Compiler, type CompilerOwner, interrupted, type Prepared, type Reuse } from "./compiler.ts";
+import { partsToCheck } from "./definition-parts.ts";
 import type { ObservedWrites } from "./observed-writes.ts";
+import { isUnknownName } from "./quoted-names.ts";
 import type { Statement } from "./statement.ts";
 
 /** How many statements of `run` and of `runNested` stay prepared. */
@@ -11,6 +14,7 @@ const encoder = new TextEncoder();
 
 interface Owner extends CompilerOwner {
   readonly observed: ObservedWrites | null;
+  shouldInterrupt(): boolean;
 }
 
 /** Runs quolite's own SQL on a connection, exactly as it is written and with all rights. `SqlConnection` describes the methods. */
@@ -45,6 +49,31 @@ export class InternalSql {
       this.#compiler.finalize(statement);
       if (counters !== null) this.#owner.restoreCounters(counters);
       return result;
+    });
+  }
+
+  /** Returns the error of a definition that has an unknown name in double quotes, or null. */
+  checkNames(definition: string): SqlError | null {
+    if (!definition.includes('"')) return null;
+    const hasRow = (query: string): boolean => {
+      let isFound = false;
+      void this.read(query, () => {
+        isFound = true;
+      });
+      return isFound;
+    };
+    return this.#trust(() => {
+      this.#owner.schema.verify();
+      for (const part of partsToCheck(encoder.encode(definition), hasRow)) {
+        if (this.#owner.shouldInterrupt()) return interrupted;
+        const compiled = this.#compiler.compile(part, 0, "never", "check");
+        const { error } = compiled;
+        if (error === null) this.#compiler.discard(compiled);
+        // The offset would be one in the part.
+        else if (isUnknownName(error) || isTransientCode(error.code))
+          return { code: error.code, message: error.message };
+      }
+      return null;
     });
   }
 

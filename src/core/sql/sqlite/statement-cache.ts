@@ -2,6 +2,8 @@
 interface CachedStatement {
   /** SQL text from the statement's first byte to the end of the text passed to `prepare`. */
   readonly text: Uint8Array;
+  /** The same SQL has a separate statement for each value. */
+  readonly hasStrictNames: boolean;
 }
 
 const statementsMax = 256;
@@ -40,9 +42,9 @@ export class StatementCache<S extends CachedStatement> {
   #taken: Entry<S> | null = null;
 
   /** Checks out the idle statement for the SQL from `from` on, until `put`. Returns null if there is none. */
-  take(sql: Uint8Array, from: number): S | null {
+  take(sql: Uint8Array, from: number, hasStrictNames: boolean): S | null {
     // The statements of a bulk request usually repeat, which saves the hash.
-    const found = fits(this.#taken, sql, from) ? this.#taken : this.#find(sql, from);
+    const found = fits(this.#taken, sql, from, hasStrictNames) ? this.#taken : this.#find(sql, from, hasStrictNames);
     if (found === null) return null;
     this.#missCount = 0;
     found.isIdle = false;
@@ -51,10 +53,10 @@ export class StatementCache<S extends CachedStatement> {
     return found.statement;
   }
 
-  #find(sql: Uint8Array, from: number): Entry<S> | null {
-    this.#soughtKey = hash(sql, from);
+  #find(sql: Uint8Array, from: number, hasStrictNames: boolean): Entry<S> | null {
+    this.#soughtKey = hash(sql, from, hasStrictNames);
     const found = this.#entries.get(this.#soughtKey) ?? null;
-    return fits(found, sql, from) ? found : null;
+    return fits(found, sql, from, hasStrictNames) ? found : null;
   }
 
   /** Whether `put` would turn away the SQL that the last `take` has missed, as unlikely to be sent again. */
@@ -69,7 +71,7 @@ export class StatementCache<S extends CachedStatement> {
       return none;
     }
     this.#taken = null;
-    const key = hash(statement.text, 0);
+    const key = hash(statement.text, 0, statement.hasStrictNames);
     if (++this.#missCount > missesMax && this.#refused[key % refusedMax] !== key) {
       this.#refused[key % refusedMax] = key;
       return [statement];
@@ -106,14 +108,16 @@ export class StatementCache<S extends CachedStatement> {
 const none: readonly never[] = [];
 
 /** FNV-1a, reduced to 30 bits because JavaScript engines store those as small integers. */
-function hash(bytes: Uint8Array, from: number): number {
-  let value = 0x811c9dc5;
+function hash(bytes: Uint8Array, from: number, hasStrictNames: boolean): number {
+  let value = 0x811c9dc5 ^ (hasStrictNames ? 0x100 : 0);
   for (let at = from; at < bytes.length; at += 1) value = Math.imul(value ^ (bytes[at] ?? 0), 0x01000193);
   return (value ^ (value >>> 30)) & 0x3fffffff;
 }
 
-const fits = (entry: Entry<CachedStatement> | null, sql: Uint8Array, from: number): boolean =>
-  entry?.isIdle === true && sameText(entry.statement.text, sql, from);
+const fits = (entry: Entry<CachedStatement> | null, sql: Uint8Array, from: number, hasStrictNames: boolean): boolean =>
+  entry?.isIdle === true &&
+  entry.statement.hasStrictNames === hasStrictNames &&
+  sameText(entry.statement.text, sql, from);
 
 function sameText(text: Uint8Array, sql: Uint8Array, from: number): boolean {
   if (text.length !== sql.length - from) return false;

@@ -3,6 +3,7 @@
  * Each compilation has its own `StatementFacts`, so that no other SQL on the connection can change them.
  */
 import type { StatementKind } from "../words/mod.ts";
+import type { TableUse } from "./quoted-names.ts";
 
 /** A table that a statement changes, and the word for the change in SQLite's messages. */
 export interface TableChange {
@@ -16,6 +17,8 @@ export class StatementFacts {
   setsPragma = false;
   /** True if it selects, updates or deletes, also in a trigger. No other statement can depend on the order of rows. */
   searchesRows = false;
+  /** True if it inserts, also in a trigger. */
+  insertsRows = false;
   checksIntegrity = false;
   callsChanges = false;
   /** True for an INSERT into a table for which `isRebuiltTable` holds. */
@@ -32,6 +35,8 @@ export class StatementFacts {
   guardedChanges: readonly TableChange[] | null = null;
   /** Pointer to the name of the last table that it was seen to change. */
   lastChangedName = 0;
+  /** Null unless the compilation has asked for it. Unlike the others, this fact is also collected for quolite's own SQL. */
+  tableUse: TableUse | null = null;
 }
 
 /** What follows from the facts for the way in which a statement is run. */

@@ -3,6 +3,8 @@ import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { StatementCache } from "../../../../src/core/sql/sqlite/statement-cache.ts";
 import { database, prepare, rows, startSqlite, utf8 } from "./sqlite-fixture.ts";
 
+const entry = (sql: string) => ({ text: utf8(sql), hasStrictNames: false });
+
 let writer: SqlConnection;
 beforeAll(async () => {
   writer = database(await startSqlite(), "CREATE TABLE t(a)").writer;
@@ -48,47 +50,46 @@ test("queries stay correct when there are more distinct statements than the cach
 });
 
 test("the statement cache evicts the least recently used entry at its limits on count and bytes", () => {
-  const cache = new StatementCache<{ text: Uint8Array }>();
-  const statement = (text: string) => ({ text: utf8(text) });
-  const statements = Array.from({ length: 256 }, (_, at) => statement(`number ${at}`));
+  const cache = new StatementCache<ReturnType<typeof entry>>();
+  const statements = Array.from({ length: 256 }, (_, at) => entry(`number ${at}`));
   for (const one of statements) expect(cache.put(one)).toEqual([]);
-  expect(cache.take(utf8("number 0"), 0)).toBe(statements[0]);
-  expect(cache.take(utf8("number 0"), 0)).toBeNull();
-  expect(cache.put(statements[0] ?? statement(""))).toEqual([]);
-  expect(cache.put(statement("one more"))).toEqual([statements[1]]);
+  expect(cache.take(utf8("number 0"), 0, false)).toBe(statements[0]);
+  expect(cache.take(utf8("number 0"), 0, false)).toBeNull();
+  expect(cache.put(statements[0] ?? entry(""))).toEqual([]);
+  expect(cache.put(entry("one more"))).toEqual([statements[1]]);
   expect(cache.size).toBe(256);
-  expect(cache.put(statement("one more"))).toEqual([statement("one more")]);
-  const big = Array.from({ length: 128 }, (_, at) => statement(`${at}`.padEnd(8_192, "x")));
+  expect(cache.put(entry("one more"))).toEqual([entry("one more")]);
+  const big = Array.from({ length: 128 }, (_, at) => entry(`${at}`.padEnd(8_192, "x")));
   for (const one of big) cache.put(one);
   expect(cache.size).toBe(128);
-  expect(cache.take(utf8("one more"), 0)).toBeNull();
-  expect(cache.take(big[127]?.text ?? utf8(""), 0)).toBe(big[127]);
+  expect(cache.take(utf8("one more"), 0, false)).toBeNull();
+  expect(cache.take(big[127]?.text ?? utf8(""), 0, false)).toBe(big[127]);
 });
 
 test("the statement cache stops admitting SQL that never repeats, but still admits a repeated statement", () => {
-  const cache = new StatementCache<{ readonly text: Uint8Array }>();
+  const cache = new StatementCache<ReturnType<typeof entry>>();
   const isAdded = (sql: string): boolean => {
-    const statement = { text: utf8(sql) };
-    cache.take(statement.text, 0);
+    const statement = entry(sql);
+    cache.take(statement.text, 0, false);
     const { wouldRefuse } = cache;
     expect(cache.put(statement).includes(statement)).toBe(wouldRefuse);
     return !wouldRefuse;
   };
   expect(Array.from({ length: 10_000 }, (_, at) => `SELECT ${at}`).filter(isAdded).length).toBe(1_024);
   expect(["SELECT 'again'", "SELECT 'other'", "SELECT 'again'"].map(isAdded)).toEqual([false, false, true]);
-  expect(cache.take(utf8("SELECT 'again'"), 0)).not.toBeNull();
+  expect(cache.take(utf8("SELECT 'again'"), 0, false)).not.toBeNull();
   expect(isAdded("SELECT 'new'")).toBe(true);
 });
 
 test("the statement cache never hands out a statement that it has evicted, and takes back one that was in use", () => {
-  const cache = new StatementCache<{ readonly text: Uint8Array }>();
-  const statement = { text: utf8("SELECT 1") };
+  const cache = new StatementCache<ReturnType<typeof entry>>();
+  const statement = entry("SELECT 1");
   cache.put(statement);
-  expect(cache.take(statement.text, 0)).toBe(statement);
+  expect(cache.take(statement.text, 0, false)).toBe(statement);
   expect(cache.trim(0)).toEqual([]);
   expect(cache.put(statement)).toEqual([]);
-  expect(cache.take(statement.text, 0)).toBe(statement);
+  expect(cache.take(statement.text, 0, false)).toBe(statement);
   cache.put(statement);
   expect(cache.trim(0)).toEqual([statement]);
-  expect(cache.take(statement.text, 0)).toBeNull();
+  expect(cache.take(statement.text, 0, false)).toBeNull();
 });
