@@ -1,5 +1,5 @@
 import type { Clock } from "../../ports/mod.ts";
-import type { SqlConnection } from "../sqlite/mod.ts";
+import type { SqlConnection, SqlStatement } from "../sqlite/mod.ts";
 import { beginEnvelope, endEnvelope, writeTime } from "./envelope.ts";
 import { plainFailure } from "./failure.ts";
 import type { JsonOutput } from "./json-output.ts";
@@ -23,6 +23,7 @@ export class ResponseWriter implements ResultSink {
   #entryStartedMs = 0;
   #entryLength = 0;
   #entryDepth = 0;
+  #totalChangesBefore = 0;
 
   constructor(output: JsonOutput, connection: SqlConnection, clock: Clock) {
     this.output = output;
@@ -48,9 +49,14 @@ export class ResponseWriter implements ResultSink {
     return { type: "json", body: output.take(), failure: error === null ? null : plainFailure(error) };
   }
 
-  /** Writes the whole entry, because rqlite reads the counters after a statement's first step. */
-  begin(): void {
-    this.endWriteEntry(this.#connection.lastInsertRowid, this.#connection.changes);
+  /**
+   * Writes the whole entry, because rqlite reads the counters after a statement's first step. SQLite keeps the counters of an earlier
+   * write, so they are left out after DDL, and if the entry's SQL has changed no row.
+   */
+  begin({ changesSchema }: SqlStatement): void {
+    const connection = this.#connection;
+    if (changesSchema || connection.totalChanges === this.#totalChangesBefore) this.endWriteEntry(0, 0);
+    else this.endWriteEntry(connection.lastInsertRowid, connection.changes);
   }
 
   row(): "enough" {
@@ -64,6 +70,7 @@ export class ResponseWriter implements ResultSink {
     output.item();
     this.#entryLength = output.length;
     this.#entryDepth = output.depth;
+    this.#totalChangesBefore = this.#connection.totalChanges;
     if (this.options.timings) this.#entryStartedMs = this.#clock.monotonicMs();
     output.open("{");
   }
