@@ -37,11 +37,13 @@ function Undo({ commit, close }: { readonly commit: Commit; readonly close: () =
   const obstacle = obstacleOf(commit);
   const statements = (obstacle === null ? commit.changes : []).toReversed().flatMap((change) => {
     const table = tableNamed(change.table);
-    return (table && reverseOf(table, change)) ?? [];
+    return (table && reverseOf(table, change, tables.value ?? [])) ?? [];
   });
 
   async function undo(): Promise<void> {
-    const undone = (await transact(statements)).filter(({ rows_affected }) => rows_affected).length;
+    // A cascade deletes the parent first, so its children come back before it.
+    const [, ...results] = await transact(["PRAGMA defer_foreign_keys=ON", ...statements]);
+    const undone = results.filter(({ rows_affected }) => rows_affected).length;
     const left = statements.length - undone;
     notify(
       `Undid ${counted(undone, "change")}${left === 0 ? "" : `. Left ${counted(left, "row")} that changed since.`}`,

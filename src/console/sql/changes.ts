@@ -26,11 +26,20 @@ export function keyAfter(table: Table, { before, after = before, new_row_id, old
   return keyOf(table, [...row, new_row_id ?? old_row_id ?? null]);
 }
 
+/** Returns a condition for each foreign key to `table`, which holds if no row refers to the one with these values. */
+const unreferenced = (table: Table, values: Fields, tables: readonly Table[]): readonly string[] =>
+  tables.flatMap((child) =>
+    child.columns.flatMap(({ name, reference }) => {
+      const key = reference?.table === table.name ? (values[reference.column] ?? null) : null;
+      return key === null ? [] : `NOT EXISTS (SELECT 1 FROM ${quoted(child.name)} WHERE ${equals(name, key)})`;
+    }),
+  );
+
 /**
- * Returns the statement that takes a change back. It leaves a row alone that has changed since. Null: there is nothing to
- * take back.
+ * Returns the statement that takes a change back. It leaves a row alone that has changed since, or that other rows of `tables` still
+ * refer to, because they would be deleted with it. Null: there is nothing to take back.
  */
-export function reverseOf(table: Table, change: Change): string | null {
+export function reverseOf(table: Table, change: Change, tables: readonly Table[]): string | null {
   const { before = {}, after = {} } = change;
   const stored = (fields: Fields) =>
     table.columns.filter(({ name, isGenerated }) => !isGenerated && Object.hasOwn(fields, name));
@@ -40,7 +49,8 @@ export function reverseOf(table: Table, change: Change): string | null {
   switch (change.op) {
     case "INSERT": {
       const others = stored(after).flatMap(({ name, isKey }) => (isKey ? [] : [name]));
-      return key === null ? null : `DELETE FROM ${quoted(table.name)} WHERE ${unchanged(others)}`;
+      const where = [unchanged(others), ...unreferenced(table, after, tables)].join(" AND ");
+      return key === null ? null : `DELETE FROM ${quoted(table.name)} WHERE ${where}`;
     }
     case "DELETE": {
       const values = stored(before).map(({ name }): [string, Value] => [name, before[name] ?? null]);

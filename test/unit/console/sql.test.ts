@@ -68,10 +68,28 @@ test("undo in the console doesn't change a different row that has reused the row
   const undo = reverseOf(
     { name: "visit", type: "table", columns, rowid: "rowid", definitions: [] },
     { op: "UPDATE", new_row_id: 1, before: { who: "Ada", paid: 0 }, after: { who: "Ada", paid: 1 } },
+    [],
   );
   database.exec("CREATE TABLE visit (who, paid); INSERT INTO visit VALUES ('Ben', 1)");
   expect(database.prepare(undo ?? "").run().changes).toBe(0);
   database.exec("UPDATE visit SET who = 'Ada'");
+  expect(database.prepare(undo ?? "").run().changes).toBe(1);
+});
+
+test("undo in the console leaves an inserted row alone while other rows refer to it", () => {
+  const plain = { type: "", isRequired: false, defaultSql: null, isKey: false, isGenerated: false, reference: null };
+  const table = { type: "table", rowid: "rowid", definitions: [] } as const;
+  const homes = { ...table, name: "homes", rowid: "id", columns: [{ ...plain, name: "id", isKey: true }] };
+  const cats = {
+    ...table,
+    name: "cats",
+    columns: [{ ...plain, name: "home", reference: { table: "homes", column: "id" } }],
+  };
+  const undo = reverseOf(homes, { op: "INSERT", new_row_id: 1, after: { id: 1 } }, [homes, cats]);
+  database.exec(`CREATE TABLE homes(id INTEGER PRIMARY KEY); CREATE TABLE cats(home REFERENCES homes ON DELETE CASCADE);
+    INSERT INTO homes VALUES(1); INSERT INTO cats VALUES(1)`);
+  expect(database.prepare(undo ?? "").run().changes).toBe(0);
+  database.exec("DELETE FROM cats");
   expect(database.prepare(undo ?? "").run().changes).toBe(1);
 });
 
