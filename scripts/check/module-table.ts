@@ -385,6 +385,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base/streams", "ports", "sql/results"],
     types: [
       "base",
+      "config",
       "consensus/node",
       "storage/threads",
       "service",
@@ -423,6 +424,7 @@ export const table: Readonly<Record<string, Module>> = {
       "tabular/reading",
       "api/http",
       "service",
+      "sql/words",
     ],
   },
   "api/console": { modules: [] },
@@ -475,6 +477,7 @@ export const table: Readonly<Record<string, Module>> = {
   "server/handlers": {
     modules: [
       "cluster/copy",
+      "cluster/settings",
       "base",
       "base/streams",
       "ports",
@@ -500,7 +503,6 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/reader",
       "cluster/host",
       "cluster/membership",
-      "cluster/settings",
       "server/monitoring",
       "server/leases",
       "server/tokens",

@@ -27,6 +27,7 @@ export interface RefusedStatement {
 
 const spareBytesMax = 64 * 1024 * 1024;
 
+export const missingParent = "FOREIGN KEY constraint failed";
 const fullDatabase = "database or disk is full";
 /** Errors that are not caused by a particular row. */
 export const noSpace = new RegExp(`^(?:out of memory|${fullDatabase}|the disk is full|no room for the log)`);
@@ -151,6 +152,9 @@ export class ImportRequests {
     const end = await new OwnSql(service, caller).execute(sql, withKey(this.#options(true), idempotencyKey));
     if (end.ok && end.value.replayed !== null) throw new ImportAbort(replayed(jsonResponse(end.value.replayed)));
     if (end.ok) return null;
+    // A deferred foreign key fails the COMMIT, and so the whole request.
+    if (end.error.type === "error" && plainMessage(end.error).endsWith(missingParent))
+      return { span: null, message: plainMessage(end.error) };
     if (end.error.type !== "statement") throw this.#errorOf(end.error);
     return { span: this.#spans[end.error.at] ?? null, message: end.error.message };
   }

@@ -12,7 +12,8 @@ import {
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { ImportAbort, type ImportBudget } from "./import-budget.ts";
-import { type ImportRequests, noSpace, type RefusedStatement, type Span } from "./import-requests.ts";
+import { type ImportRequests, missingParent, noSpace, type RefusedStatement, type Span } from "./import-requests.ts";
+import { noReferences, referencesOf, withCause } from "./table-references.ts";
 
 /** More errors that are not caused by a particular row. */
 const stopped = /^(?:execute timeout|interrupted|disk I\/O)/;
@@ -56,6 +57,7 @@ export class TableWriter {
   readonly #requestBytesMax: number;
   /** The plan whose statements `draft` has added to the next request. */
   #drafted: Target | null = null;
+  #references = noReferences;
 
   constructor(config: HttpConfig, budget: ImportBudget, requests: ImportRequests) {
     this.#config = config;
@@ -64,11 +66,12 @@ export class TableWriter {
     this.#requestBytesMax = Math.min(requestBytesMax, config.bodyBytesMax / 8);
   }
 
-  /** Returns the columns of a table, or none if it is missing. */
+  /** Returns the columns of a table, or none if it is missing. Later statements suit that table's foreign keys. */
   async columnsOf(table: string): Promise<readonly TableColumn[]> {
     const rows = await this.#requests.read(
       `SELECT name, type, CAST("notnull" AS TEXT), CAST(pk AS TEXT) FROM pragma_table_info(${literal(table)})`,
     );
+    this.#references = rows.length === 0 ? noReferences : await referencesOf(table, this.#requests);
     return rows.map(([name = "", type = "", notNull, key]) => ({
       name,
       type,
@@ -112,7 +115,7 @@ export class TableWriter {
     const mayFit = isDrafted || !isLarge || (isIdle && (await this.fitsSpareMemory(fileBytes)));
     if (!isDrafted && creation !== null) requests.add(creation);
     if (isDrafted || (mayFit && (await this.#addValues(plan, null, isLarge))))
-      return this.#commit(creation, report, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
+      return this.#commit(plan, report, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
     requests.clear();
     const tables: WaitingTable[] = [];
     try {
@@ -123,7 +126,7 @@ export class TableWriter {
       });
       if (creation !== null) requests.add(creation);
       this.#addCopies(tables, plan, null);
-      await this.#commit(creation, report, (suspects) => this.#addCopies(tables, plan, suspects));
+      await this.#commit(plan, report, (suspects) => this.#addCopies(tables, plan, suspects));
     } catch (error) {
       requests.clear();
       for (const { name } of tables) requests.add(`DROP TABLE IF EXISTS ${name}`);
@@ -132,10 +135,14 @@ export class TableWriter {
     }
   }
 
+  #insertOf(plan: Plan): string {
+    return insertOf(plan, this.#references.cascadesOnConflict ? "INSERT OR ABORT" : "INSERT");
+  }
+
   /** Adds `INSERT`s with the values themselves. Returns false if they are too many for one request. `isLarge` allows spare memory. */
   async #addValues(plan: Plan, suspects: Span | null, isLarge: boolean): Promise<boolean> {
     const requests = this.#requests;
-    const start = `${insertOf(plan)} VALUES `;
+    const start = `${this.#insertOf(plan)} VALUES `;
     for (const rows of rowsOf(plan, { isAlone: (line) => suspects !== null && line >= suspects[0] })) {
       if (this.#budget.isPauseDue) await this.#budget.pause();
       if (rows === null) continue;
@@ -184,7 +191,7 @@ export class TableWriter {
    * the copied rows doubles the time, so that is done only if a quota may leave no space for an extra table.
    */
   #addCopies(tables: readonly WaitingTable[], plan: Plan, suspects: Span | null): void {
-    const start = `${insertOf(plan)} SELECT ${placesOf(plan)} FROM`;
+    const start = `${this.#insertOf(plan)} SELECT ${placesOf(plan)} FROM`;
     const [first, last] = suspects ?? [1, tables.at(-1)?.span[1] ?? 0];
     const parts = Math.max(2, Math.min(partsMax, Math.floor(this.#requestBytesMax / (start.length + 200))));
     const step = Math.ceil((last - first + 1) / parts);
@@ -200,8 +207,10 @@ export class TableWriter {
   }
 
   /** Sends the added statements. After a failure it reruns the rows without committing, to narrow the error down to one line. */
-  async #commit(creation: string | null, report: string, addRows: AddRows): Promise<void> {
+  async #commit({ table, creation }: Target, report: string, addRows: AddRows): Promise<void> {
     let failure = await this.#requests.commit(report);
+    if (failure?.message.endsWith(missingParent) && this.#references.takesAnyOrder)
+      failure = await this.#commitInAnyOrder(table, report, addRows, failure);
     if (failure === null) return;
     while (failure.span !== null && failure.span[0] < failure.span[1] && isAboutRow(failure)) {
       const suspects: Span = failure.span;
@@ -215,7 +224,31 @@ export class TableWriter {
       if (closer?.span == null || closer.span[0] < suspects[0]) break;
       failure = closer;
     }
-    throw importErrorOf(failure, this.#requests);
+    throw importErrorOf({ ...failure, message: withCause(failure.message, this.#references) }, this.#requests);
+  }
+
+  /**
+   * Stores the rows without foreign keys, and then checks that the table has no more orphans than before. Deferring the keys instead would
+   * scan the table for each row. Returns the `first` failure if the user may not do this.
+   */
+  async #commitInAnyOrder(
+    table: string,
+    report: string,
+    addRows: AddRows,
+    first: RefusedStatement,
+  ): Promise<RefusedStatement | null> {
+    const requests = this.#requests;
+    const orphans = `pragma_foreign_key_check(${literal(table)})`;
+    const [[before] = []] = await requests.read(`SELECT CAST(count(*) AS TEXT) FROM ${orphans}`).catch(() => []);
+    if (before === undefined) return first;
+    requests.add("PRAGMA foreign_keys=OFF");
+    await addRows(null);
+    // The overflow of the smallest integer is an error, which undoes the transaction.
+    requests.add(`SELECT abs(-9223372036854775807 - (count(*) > ${before})) FROM ${orphans}`);
+    const failure = await requests.commit(report);
+    return failure?.span === null && failure.message.endsWith("integer overflow")
+      ? { span: null, message: missingParent }
+      : failure;
   }
 }
 

@@ -105,8 +105,8 @@ export function planFor(
 }
 
 /** Returns an `INSERT` without its values. */
-export const insertOf = ({ table, columns }: Plan): string =>
-  `INSERT INTO ${quoted(table)} (${columns.map(({ name }) => quoted(name)).join(", ")})`;
+export const insertOf = ({ table, columns }: Plan, verb = "INSERT"): string =>
+  `${verb} INTO ${quoted(table)} (${columns.map(({ name }) => quoted(name)).join(", ")})`;
 
 /** The rows from one line to another, for the `VALUES` of one statement. */
 interface Rows {
