@@ -360,6 +360,7 @@ function buildConfig(
     memoryBytesMax,
     memoryPlan,
     foreignKeys: values.fk,
+    isForeignKeysSet: given.has("fk"),
     extensions: Object.freeze(extensions(values)),
     extensionPaths: Object.freeze(values["extensions-path"].split(",").filter((path) => path !== "")),
     statementBounds: Object.freeze({

@@ -214,6 +214,8 @@ export interface Config {
   readonly memoryBytesMax: number;
   readonly memoryPlan: MemoryPlan;
   readonly foreignKeys: boolean;
+  /** False if the node has neither `-fk` nor `-fk=false`, and so leaves the cluster's setting as it is. */
+  readonly isForeignKeysSet: boolean;
   readonly extensions: readonly ExtensionPack[];
   readonly extensionPaths: readonly string[];
   /** Largest statement, and largest result in memory. */

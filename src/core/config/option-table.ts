@@ -192,7 +192,10 @@ const cluster = {
 };
 
 const storage = {
-  fk: bool(false, "Enforce foreign key constraints. Must be the same on all nodes."),
+  fk: bool(
+    false,
+    "Enforce foreign keys on rqlite's routes. The cluster keeps its setting until all voters have -fk, or all have -fk=false.",
+  ),
   "sql-length-max": size(268_435_456n, "Maximum length of an SQL statement.", {
     ours: true,
   }),

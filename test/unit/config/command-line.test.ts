@@ -416,6 +416,7 @@ describe("the settings", () => {
       memoryBytesMax: 2 ** 33,
       memoryPlan: planMemory(2 ** 33),
       foreignKeys: false,
+      isForeignKeysSet: false,
       extensions: [],
       extensionPaths: [],
       readers: 3,

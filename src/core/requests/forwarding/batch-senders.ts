@@ -89,6 +89,7 @@ export async function withSenders<Work extends NodeWork>(
     const { authorization, tableRules } = sender;
     if (tableRules !== undefined) return { tableRules, keepsCounters: isSameSender(sender, senders[at - 1]) };
     const followed = await standalonePragmas.follow(work, { ...ownCaller, authorization });
+    if ("type" in followed) return {};
     return { earlierForeignKeys: followed.requestOptions.options.earlierForeignKeys };
   };
   const options = { ...work.requestOptions.options, parts: await Promise.all(senders.map(optionsOf)) };

@@ -47,6 +47,7 @@ export {
   withoutLeader,
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
+export type { ForeignKeySetting } from "./standalone-pragmas.ts";
 export { StatementTask } from "./statement-task.ts";
 export { Task } from "./task.ts";
 export type { ClusterOutcome } from "./task-outcomes.ts";

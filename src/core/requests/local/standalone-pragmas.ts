@@ -1,8 +1,14 @@
 import { readBasicHeader } from "../../auth/mod.ts";
 import type { Clock, Logger } from "../../ports/mod.ts";
-import type { Caller } from "../../service/mod.ts";
+import type { Caller, Refusal } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
-import type { EarlierForeignKeys } from "../../sql/results/mod.ts";
+import {
+  type DatabaseChoice,
+  type EarlierForeignKeys,
+  isHrana,
+  type StatementOptions,
+  unavailable,
+} from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { ForeignKeysOff } from "../../storage/log/mod.ts";
 import { sizeOf } from "../../storage/work/mod.ts";
@@ -11,8 +17,6 @@ import type { NodeWork } from "./request-routing.ts";
 import { summaryOfWork } from "./request-routing.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
-const foreignKeysAdvice =
-  ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";
 
 /** How long `PRAGMA foreign_keys=OFF` stays in effect if no `ON` follows. */
 const foreignKeysOffMs = 3_600_000;
@@ -49,6 +53,34 @@ export interface ForeignKeysOffSettings {
   shareForeignKeysOff(current: () => ForeignKeysOff | null): Promise<void>;
 }
 
+/** Whether rqlite's routes enforce foreign keys. */
+export interface ForeignKeySetting {
+  /** Null unless this node has just begun to lead, and has yet to find out whether its `-fk` is the cluster's. */
+  readonly settling: Promise<void> | null;
+  /** Returns the option `hasForeignKeys`. A named database's own PRAGMA is in its catalog entry, where the worker threads find it. */
+  overrideFor(database: string | undefined): boolean | undefined;
+  /** Makes a standalone PRAGMA last. Returns whether that is committed. */
+  keepPragma(choice: DatabaseChoice, isOn: boolean): Promise<boolean>;
+}
+
+/** The request to run, or the reply if it must not run. */
+type Followed = NodeWork | Promise<NodeWork | Refusal>;
+
+const notKept = unavailable("PRAGMA foreign_keys could not be stored in the cluster's log: send it again");
+
+const withOptions = (work: NodeWork, added: Partial<StatementOptions>): NodeWork => ({
+  ...work,
+  requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, ...added } },
+});
+
+/** Whether a request has rqlite's rules for foreign keys. `/db/transaction` sends its BEGIN in libSQL's format, as an `execute`. */
+const followsSetting = ({ endpoint, format, requestOptions }: NodeWork): boolean =>
+  format !== null && (endpoint === "execute" || !isHrana(format)) && requestOptions.options.isStrict !== true;
+
+/** A token with table rules must not change what the statements of other users do. */
+const changesSetting = (work: NodeWork): boolean =>
+  followsSetting(work) && !isHrana(work.format) && work.requestOptions.options.tableRules === undefined;
+
 /** Returns the FNV-1a hash of a name, which is short enough for the cluster's settings. */
 function shortHash(name = ""): string {
   const add = (hash: number, letter: string): number => Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
@@ -60,6 +92,10 @@ const senderOf = ({ authorization }: Caller): string =>
   shortHash(readBasicHeader(authorization)?.username ?? authorization ?? "");
 
 const isSender = ({ senders }: Migration, sender: string): boolean => senders?.includes(sender) ?? true;
+
+/** Whether an `ON` may be meant to end the migration. One in the middle of a copy comes from another application. */
+const mayEnd = (migration: Migration, sender: string): boolean =>
+  isSender(migration, sender) && (migration.isCopying !== true || migration.senders === null);
 
 const without = (senders: readonly string[] | null, sender: string): readonly string[] =>
   senders?.filter((other) => other !== sender) ?? [];
@@ -79,10 +115,11 @@ function migrationOf(untilMs: number, state = ":*:"): Migration {
 
 /**
  * Handles PRAGMAs that can't have their usual effect, mainly connection settings sent in a request of their own. Applications send them
- * whenever they connect, so they are only logged, once per name.
+ * whenever they connect, so they are only logged, once per name. The exception is `PRAGMA foreign_keys` on rqlite's routes, which lasts as
+ * it does in rqlite (`ForeignKeySetting`).
  *
- * Migration tools send `PRAGMA foreign_keys=OFF` this way, then copy, drop and rename a table in later requests. That PRAGMA therefore
- * applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The leader commits it to
+ * Migration tools send `PRAGMA foreign_keys=OFF` this way, then copy, drop and rename a table in later requests. Where foreign keys
+ * stay on, that PRAGMA applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The leader commits it to
  * the cluster settings before it replies, so that it survives restarts and elections.
  */
 export class StandalonePragmas {
@@ -97,22 +134,26 @@ export class StandalonePragmas {
   /** Unix time until which `#migrations` may be incomplete, because it overflowed. */
   #doubtUntilMs = 0;
   readonly settings: () => ForeignKeysOffSettings;
+  readonly #foreignKeys: () => ForeignKeySetting;
 
   constructor(
     host: Pick<RequestContext, "cluster">,
     clock: Clock,
     log: Logger,
     settings: () => ForeignKeysOffSettings,
+    foreignKeys: () => ForeignKeySetting,
   ) {
     this.#host = host;
     this.#clock = clock;
     this.#log = log;
     this.settings = settings;
+    this.#foreignKeys = foreignKeys;
   }
 
   /** Logs the PRAGMAs of a request that have no effect. */
-  warn({ pragmas, isOnlyPragmas }: RequestSummary): void {
+  warn(work: NodeWork, { pragmas, isOnlyPragmas }: RequestSummary): void {
     for (const { name } of pragmas) {
+      if (name === "foreign_keys" && changesSetting(work)) continue;
       const reason = this.#logged.has(name) ? null : reasonOf(name, isOnlyPragmas);
       if (reason === null) continue;
       this.#logged.add(name);
@@ -120,8 +161,21 @@ export class StandalonePragmas {
     }
   }
 
-  /** Tracks a request on the leader, and adds the option `earlierForeignKeys` where it applies. `known` is absent for forwarded requests. */
-  follow(work: NodeWork, caller: Caller, known?: RequestSummary): NodeWork | Promise<NodeWork> {
+  /** Adds the options that earlier PRAGMAs and the cluster's `-fk` give a request. `known` is absent for forwarded requests. */
+  follow(work: NodeWork, caller: Caller, known?: RequestSummary): Followed {
+    const settling = followsSetting(work) ? this.#foreignKeys().settling : null;
+    if (settling === null) return this.#track(this.withSetting(work), caller, known);
+    return settling.then(() => this.#track(this.withSetting(work), caller, known));
+  }
+
+  /** The part of `follow` that a read needs. */
+  withSetting(work: NodeWork): NodeWork {
+    if (!followsSetting(work)) return work;
+    const hasForeignKeys = this.#foreignKeys().overrideFor(work.requestOptions.options.database);
+    return hasForeignKeys === undefined ? work : withOptions(work, { hasForeignKeys });
+  }
+
+  #track(work: NodeWork, caller: Caller, known?: RequestSummary): Followed {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || work.endpoint === "query") return work;
     // A token with table rules can't drop a table, and must not disturb the migration of a user who can.
@@ -133,23 +187,21 @@ export class StandalonePragmas {
     const summary = known ?? (pending !== null || sizeOf(work.body) <= forwardedBytesMax ? summaryOfWork(work) : null);
     const sender = pending !== null || summary?.loneForeignKeys === "off" ? senderOf(caller) : "";
     if (summary !== null && summary.loneForeignKeys !== null) {
-      if (summary.loneForeignKeys === "off") this.#turnOff(shortHash(database), sender, pending);
-      else if (pending === null || !isSender(pending, sender)) return work;
-      else if (pending.isCopying === true && pending.senders !== null) return work;
-      else if (pending.isCopying !== false)
-        pending.doubters = [...without(pending.doubters, sender), sender].slice(-doubtersMax);
-      else if (without(pending.senders, sender).length > 0) pending.senders = without(pending.senders, sender);
-      else if (pending.phase === "used") pending.untilMs = 0;
-      else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
-      return this.#share().then(() => work);
+      const isOn = summary.loneForeignKeys === "on";
+      if (!isOn) this.#turnOff(shortHash(database), sender, pending);
+      else if (pending !== null && mayEnd(pending, sender)) this.#turnOn(sender, pending);
+      else return this.#keep(work, isOn);
+      return this.#share().then(() => this.#keep(work, isOn));
     }
     const earlierForeignKeys = this.#earlierForeignKeys(sender, pending);
     if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierForeignKeys);
-    if (earlierForeignKeys === null) return work;
-    return {
-      ...work,
-      requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, earlierForeignKeys } },
-    };
+    return earlierForeignKeys === null ? work : withOptions(work, { earlierForeignKeys });
+  }
+
+  async #keep(work: NodeWork, isOn: boolean): Promise<NodeWork | Refusal> {
+    const isKept = !changesSetting(work) || (await this.#foreignKeys().keepPragma(work.requestOptions.options, isOn));
+    // After a lost leadership, the request itself finds the next leader.
+    return isKept || this.#host.cluster.role !== "leader" ? work : notKept;
   }
 
   /** Forgets the PRAGMA of a database that was dropped or renamed, so that the next one with this name does not inherit it. */
@@ -181,6 +233,14 @@ export class StandalonePragmas {
     if (pending.isCopying && pending.phase === "contested" && earlierForeignKeys === null)
       pending.untilMs += foreignKeysOffMs;
     if (stateOf(pending) !== former) void this.#share();
+  }
+
+  #turnOn(sender: string, pending: Migration): void {
+    if (pending.isCopying !== false)
+      pending.doubters = [...without(pending.doubters, sender), sender].slice(-doubtersMax);
+    else if (without(pending.senders, sender).length > 0) pending.senders = without(pending.senders, sender);
+    else if (pending.phase === "used") pending.untilMs = 0;
+    else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
   }
 
   #turnOff(key: string, sender: string, pending: Migration | null): void {
@@ -229,5 +289,5 @@ function reasonOf(name: string, isAlone: boolean): string | null {
   if (kind === "fixed" || kind === "constant") return "has no effect: the node decides this value";
   if (kind !== "setting" || !isAlone) return null;
   if (name !== "foreign_keys") return `has no effect: ${endsAtOnce}`;
-  return `has no effect, except that OFF holds for DROP TABLE: ${endsAtOnce}${foreignKeysAdvice}`;
+  return `has no effect, except that OFF holds for DROP TABLE: ${endsAtOnce}`;
 }

@@ -1,5 +1,6 @@
 import { dataPaths, friendlySize, goDuration, goTime } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
+import { areForeignKeysOn } from "../../cluster/settings/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { RoleName } from "../../consensus/raft/mod.ts";
 import type { PlainObject, PlainStruct } from "../../service/mod.ts";
@@ -23,7 +24,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
     db_applied_index: commitIndex,
     db_conf: {
       ...(config.extensionPaths.length === 0 ? {} : { extensions: config.extensionPaths }),
-      fk_constraints: config.foreignKeys,
+      fk_constraints: areForeignKeysOn(host.store.settings.current, config.foreignKeys),
     },
     dir: config.dataDir,
     dir_size: sizes.dirBytes,
@@ -129,7 +130,7 @@ function sqliteReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObj
   // `db_size` is the logical size, while `size` is the file's size as of the last checkpoint.
   const databaseBytes = pageSize * pageCount;
   const path = `${config.dataDir}/${dataPaths.databaseFile}`;
-  const { foreignKeys } = config;
+  const foreignKeys = areForeignKeysOn(host.store.settings.current, config.foreignKeys);
   const pragmas = {
     busy_timeout: "5000",
     foreign_keys: foreignKeys ? "1" : "0",

@@ -1,4 +1,4 @@
-import { protocolTexts } from "../../base/mod.ts";
+import { type DatabaseIdentity, protocolTexts } from "../../base/mod.ts";
 import { refusal, type TextReply } from "../results/mod.ts";
 /** Quotas of a named database. An absent one means unlimited. */
 export interface DatabaseLimits {
@@ -65,6 +65,13 @@ export type DatabaseCommand =
   | { readonly type: "erase" }
   /** Notes whether a database may have leases, so that a new leader need not open the others. Copies inherit the mark. */
   | { readonly type: "mark"; readonly database: string; readonly hasLeases: boolean }
+  /** Keeps a client's standalone `PRAGMA foreign_keys` for a database. Copies inherit it. */
+  | {
+      readonly type: "foreign-keys";
+      readonly database: string;
+      readonly identity?: DatabaseIdentity | undefined;
+      readonly isOn: boolean;
+    }
   /** One step of garbage collection: frees or merges some of the pages that drops and copies have left. */
   | {
       readonly type: "sweep";

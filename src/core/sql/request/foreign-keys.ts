@@ -1,10 +1,10 @@
-/** Decides whether a request enforces foreign keys. Null stands for the default of its database, in which they may be on as well. */
+/** Decides whether a request enforces foreign keys. Null stands for the node's `-fk`, with which its connections are opened. */
 import type { StatementOptions } from "../results/mod.ts";
 import { foreignKeysOf, type ParsedBody } from "./parsed-body.ts";
 
 /** For a session, which begins before it has a body. */
-export const askedForeignKeys = ({ isStrict, hasForeignKeys }: StatementOptions): true | null =>
-  isStrict === true || hasForeignKeys === true ? true : null;
+export const askedForeignKeys = ({ isStrict, hasForeignKeys }: StatementOptions): boolean | null =>
+  isStrict === true ? true : (hasForeignKeys ?? null);
 
-export const foreignKeysFor = (body: ParsedBody, options: StatementOptions): true | null =>
+export const foreignKeysFor = (body: ParsedBody, options: StatementOptions): boolean | null =>
   foreignKeysOf(body) ?? askedForeignKeys(options);

@@ -45,7 +45,7 @@ const membersByType = new Map<unknown, readonly string[]>([
 /** A client's command for one database. */
 export type ClientCommand = Extract<DatabaseCommand, { type: "create" | "change" | "drop" }>;
 /** Only the leader itself issues these. */
-type ParsedCommand = Exclude<DatabaseCommand, { type: "sweep" | "mark" | "seal-tokens" }>;
+type ParsedCommand = Exclude<DatabaseCommand, { type: "sweep" | "mark" | "foreign-keys" | "seal-tokens" }>;
 
 /** Parses and validates a command. The error is the body of a 400 response. */
 export function parseDatabaseCommand(body: Uint8Array): Outcome<ParsedCommand> {

@@ -102,7 +102,13 @@ export function continueCleanCopy(
   if (copy.isFinished) return done(save(rows, copy));
   const { id, base } = copy;
   // It has no limits, because a merge needs room for a second index even if the source is at its quota.
-  const database = { id, layers: rows.layersOf(id, base), limits: {}, identity: databaseIdentity(copy.identity) };
+  const database = {
+    id,
+    layers: rows.layersOf(id, base),
+    limits: {},
+    identity: databaseIdentity(copy.identity),
+    hasForeignKeys: false,
+  };
   const next = inTransaction(new DatabasePages(rows, database), open, (connection) =>
     cleanSome(connection, copy.position),
   );

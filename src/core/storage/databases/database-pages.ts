@@ -57,6 +57,10 @@ export class DatabasePages implements TransactionStore {
     return this.#database.limits;
   }
 
+  get hasForeignKeys(): boolean {
+    return this.#database.hasForeignKeys;
+  }
+
   get identity(): DatabaseIdentity {
     return this.#database.identity;
   }

@@ -39,7 +39,7 @@ const directLayersMax = 16;
 const encoder = new TextEncoder();
 const textBuffer = new Uint8Array(128);
 const decoder = new TextDecoder();
-const noSettings = { limits: {}, identity: databaseIdentity(0) };
+const noSettings = { limits: {}, identity: databaseIdentity(0), hasForeignKeys: false };
 
 /** An entry of `sqlite_databases`. Only valid for one transaction, because copies and sweeps change a database's ID. */
 export interface StoredDatabase {
@@ -50,6 +50,8 @@ export interface StoredDatabase {
   readonly layers: readonly number[];
   readonly limits: DatabaseLimits;
   readonly identity: DatabaseIdentity;
+  /** True from a standalone `PRAGMA foreign_keys=ON` on rqlite's routes until an `OFF`. */
+  readonly hasForeignKeys: boolean;
 }
 
 /** A search among the pages of the base `id` that follow `pgno`. See `unreadPages`. */
@@ -107,8 +109,8 @@ export class DatabaseRows {
     if (!found.ok && found.error.message !== "no such table: sqlite_databases") throw unusable(found.error.message);
     if (!found.ok || found.value === null) return null;
     const { id, base, settings } = found.value;
-    const { limits, identity } = settings;
-    return (wanted ?? identity) === identity ? { id, name, layers: this.layersOf(id, base), limits, identity } : null;
+    const { identity } = settings;
+    return (wanted ?? identity) === identity ? { id, name, layers: this.layersOf(id, base), ...settings } : null;
   }
 
   /** Whether one of quolite's tables exists. Avoids `pragma_table_info`, which a client could hide with a table of that name. */
@@ -261,12 +263,12 @@ function bind(statement: SqlStatement, values: readonly Value[]): void {
 }
 
 /** Parses `settings` defensively: a loaded file may have anything there, and later releases may add keys. */
-function settingsOf(settings: Uint8Array): Pick<StoredDatabase, "limits" | "identity"> {
+function settingsOf(settings: Uint8Array): Pick<StoredDatabase, "limits" | "identity" | "hasForeignKeys"> {
   if (settings.length === 0) return noSettings;
   try {
-    const { identity, ...limits } = JSON.parse(decoder.decode(settings));
+    const { identity, foreignKeys, ...limits } = JSON.parse(decoder.decode(settings));
     for (const name in limits) if (!(typeof limits[name] === "number" && limits[name] > 0)) delete limits[name];
-    return { limits, identity: databaseIdentity(identity) };
+    return { limits, identity: databaseIdentity(identity), hasForeignKeys: foreignKeys === true };
   } catch {
     return noSettings;
   }

@@ -14,6 +14,8 @@ export interface ShownDatabase {
   readonly connection: SqlConnection;
   readonly runner: StatementRunner;
   readonly limits: DatabaseLimits;
+  /** See `StoredDatabase`. Absent for the default database. */
+  readonly hasForeignKeys?: boolean;
 }
 
 /** Opens a connection on the pages, with these options besides its own. */
@@ -77,7 +79,7 @@ export class NamedConnection {
     this.#stamp = stamp;
     const { connection, runner } = present(this.#opened, "a database is shown");
     connection.settings.identity = database.identity;
-    return { connection, runner, limits: database.limits };
+    return { connection, runner, limits: database.limits, hasForeignKeys: database.hasForeignKeys };
   }
 
   /** The identity of the current database. */

@@ -31,6 +31,10 @@ export interface ClusterSettings {
   readonly erasure?: LogIndex;
   /** Nodes of earlier releases ignore it. */
   readonly foreignKeysOff?: ForeignKeysOff;
+  /** The cluster's `-fk`. Absent until a voter has had that flag. */
+  readonly foreignKeysFlag?: boolean;
+  /** Set from a standalone `PRAGMA foreign_keys=ON` in the default database until an `OFF`. */
+  readonly foreignKeysPragma?: true;
 }
 
 /** The databases in which `PRAGMA foreign_keys=OFF` was sent as a separate request, with no `ON` since. */
@@ -60,6 +64,8 @@ export interface SettingsChange {
   /** Makes this entry the `erasure`. */
   readonly erasure?: true;
   readonly foreignKeysOff?: ForeignKeysOff | null;
+  readonly foreignKeysFlag?: boolean;
+  readonly foreignKeysPragma?: boolean;
 }
 
 /** Size limit of the body, which must fit into the checkpoint record once its entry is compacted away. */
@@ -72,22 +78,36 @@ const firstVersion = 1;
 /** All versions have the same members. Each of these features adds its bit to the first version. */
 const featureBits = { databases: 1, tokens: 2 } as const;
 const lastVersion = firstVersion + featureBits.databases + featureBits.tokens;
+/** The bits of the member `fk`, which has to be short to fit beside all others. */
+const foreignKeyBits = { flagOn: 1, flagOff: 2, pragma: 4 } as const;
 
 /** Encodes the body of the next settings entry. */
 export function encodeSettings(former: ClusterSettings, change: SettingsChange): Uint8Array<ArrayBuffer> {
   const { capture = former.capture !== null, webhook = former.webhook, databases = former.databases } = change;
   const since = former.capture?.since ?? null;
   const { foreignKeysOff = former.foreignKeysOff, tokens = former.tokens } = change;
+  const fk = foreignKeyBitsOf({ ...former, ...change });
+  // Nodes of 0.8.0 ignore `fk`, and drop an entry in which they find no setting when they compact their log.
+  const expired = fk === 0 ? undefined : [0, []];
   const value = {
     version: firstVersion + (databases ? featureBits.databases : 0) + (tokens ? featureBits.tokens : 0),
     capture: capture ? { since } : null,
     webhook: webhook && { through: webhook.through, time: webhook.timeMs },
     erasure: change.erasure ?? former.erasure,
-    keysOff: foreignKeysOff ? [Math.ceil(foreignKeysOff.untilMs), foreignKeysOff.databases] : undefined,
+    keysOff: foreignKeysOff ? [Math.ceil(foreignKeysOff.untilMs), foreignKeysOff.databases] : expired,
+    fk: fk === 0 ? undefined : fk,
   };
   const encode = (json: object): Uint8Array<ArrayBuffer> => new TextEncoder().encode(JSON.stringify(json));
   const whole = encode({ ...value, keysOffStates: foreignKeysOff?.states });
   return whole.length <= settingsBytesMax ? whole : encode(value);
+}
+
+function foreignKeyBitsOf({
+  foreignKeysFlag,
+  foreignKeysPragma,
+}: Pick<SettingsChange, "foreignKeysFlag" | "foreignKeysPragma">): number {
+  const flag = foreignKeysFlag ? foreignKeyBits.flagOn : foreignKeyBits.flagOff;
+  return (foreignKeysFlag === undefined ? 0 : flag) + (foreignKeysPragma ? foreignKeyBits.pragma : 0);
 }
 
 /** Returns the settings of an entry that was verified or made here. */
@@ -99,8 +119,8 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
 
 /** Whether the entry differs from a new cluster's settings. If not, nodes of older releases can take part again. */
 export function hasSettings(entry: SettingsEntry): boolean {
-  const { capture, webhook, databases = false, tokens = false, foreignKeysOff } = settingsOf(entry);
-  return capture !== null || webhook !== null || databases || tokens || foreignKeysOff !== undefined;
+  const { capture, webhook, ...optional } = settingsOf(entry);
+  return capture !== null || webhook !== null || Object.keys(optional).length > 0;
 }
 
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */
@@ -119,6 +139,7 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
     webhook,
     ...(has(featureBits.tokens) && { tokens: true }),
     ...parseForeignKeysOff(parsed.value.keysOff, parsed.value.keysOffStates),
+    ...parseForeignKeyBits(parsed.value.fk),
   };
   if (!has(featureBits.databases)) return done(common);
   const erasure = parsed.value.erasure === true ? index : parsed.value.erasure;
@@ -141,9 +162,17 @@ function parseWebhook(value: unknown): WebhookPosition | null | undefined {
 
 function parseForeignKeysOff(value: unknown, states: unknown): Pick<ClusterSettings, "foreignKeysOff"> {
   const [untilMs, keys] = Array.isArray(value) ? value : [];
-  if (!isNatural(untilMs)) return {};
+  if (!isNatural(untilMs) || untilMs === 0) return {};
   const databases = Array.isArray(keys) ? keys.map(String) : null;
   return { foreignKeysOff: { untilMs, databases, ...(Array.isArray(states) && { states: states.map(String) }) } };
+}
+
+function parseForeignKeyBits(value: unknown): Pick<ClusterSettings, "foreignKeysFlag" | "foreignKeysPragma"> {
+  const has = (bit: number): boolean => isNatural(value) && (value & bit) !== 0;
+  return {
+    ...(has(foreignKeyBits.flagOn | foreignKeyBits.flagOff) && { foreignKeysFlag: has(foreignKeyBits.flagOn) }),
+    ...(has(foreignKeyBits.pragma) && { foreignKeysPragma: true }),
+  };
 }
 
 const isNatural = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;

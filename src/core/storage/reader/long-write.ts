@@ -170,7 +170,7 @@ export class LongWrite {
     const connection = sqlite.openSession(pages, { ...common, ...own });
     opened.push(connection);
     connection.settings.identity = pages.identity;
-    connection.setForeignKeys(foreignKeysIn(job));
+    connection.setForeignKeys(pages.hasForeignKeys || foreignKeysIn(job));
     const runner = new StatementRunner(connection, parts.clock, bounds.resultBytesMax, parts.collector);
     const timeoutMs = timeoutMsOf(options, pages.limits, "writer");
     const timed = new RequestLimit(parts, cancelToken, timeoutMs);

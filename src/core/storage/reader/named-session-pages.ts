@@ -45,6 +45,10 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.limits;
   }
 
+  get hasForeignKeys(): boolean {
+    return this.#below.hasForeignKeys;
+  }
+
   get pagesMax(): number {
     return this.#below.pagesMax;
   }

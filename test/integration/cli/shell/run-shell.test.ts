@@ -577,3 +577,78 @@ test.each([".restore", ".boot"])("%s loads a database only if its file has all o
   writeFileSync(join(home, "raft/node.json"), "{}");
   expect(await errorOf()).toContain("belongs to a node");
 });
+
+/** Returns a node on which a note refers to a user. */
+async function family() {
+  const node = await open({ memory: true });
+  onTestFinished(() => node.close());
+  await node.exec(`CREATE TABLE users(id INTEGER PRIMARY KEY); CREATE TABLE notes(user REFERENCES users ON DELETE CASCADE);
+    INSERT INTO users VALUES(1); INSERT INTO notes VALUES(1)`);
+  return node;
+}
+
+test.each([
+  ["quolite", []],
+  ["rqlite", [{ user: 1 }]],
+] as const)("under the name %s, deleting a parent leaves the children %j", async (program, left) => {
+  const node = await family();
+  await run([], { node, program, input: ["DELETE FROM users;"] });
+  expect(await node.query("SELECT * FROM notes")).toEqual(left);
+});
+
+const rebuild = [
+  "CREATE TABLE copy(id INTEGER PRIMARY KEY, name);",
+  "INSERT INTO copy SELECT id, 'ada' FROM users;",
+  "DROP TABLE users;",
+  "ALTER TABLE copy RENAME TO users;",
+];
+
+test.each([
+  [["PRAGMA foreign_keys=OFF;", ...rebuild]],
+  [["PRAGMA main.foreign_keys = 0;", "SELECT 1;", ".tables", ...rebuild, "PRAGMA foreign_keys=ON;"]],
+  [["PRAGMA foreign_keys=OFF;", "BEGIN TRANSACTION;", ...rebuild, "PRAGMA foreign_key_check;", "COMMIT;"]],
+  [["BEGIN;", "PRAGMA foreign_keys=OFF;", ...rebuild, "COMMIT;"]],
+])("the script %j keeps the child rows", async (input) => {
+  const node = await family();
+  expect(await run(["-bail"], { node, input })).toMatchObject({ code: 0 });
+  expect(await node.query("SELECT name FROM notes JOIN users ON id = user")).toEqual([{ name: "ada" }]);
+});
+
+test.each([
+  [rebuild],
+  [["BEGIN TRANSACTION;", ...rebuild, "COMMIT;"]],
+  [["PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON;", ...rebuild]],
+  [
+    [
+      "PRAGMA foreign_keys=ON;",
+      "BEGIN TRANSACTION;",
+      "DROP TABLE IF EXISTS users;",
+      "CREATE TABLE users(id);",
+      "COMMIT;",
+    ],
+  ],
+])("the script %j fails at its DROP TABLE", async (input) => {
+  const node = await family();
+  expect(await run(["-bail"], { node, input })).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("PRAGMA foreign_keys=OFF"),
+  });
+  expect(await node.query("SELECT * FROM notes")).toEqual([{ user: 1 }]);
+});
+
+test.each([
+  ["sqlite3's dump", "PRAGMA foreign_keys=OFF;\n", "cats", 0],
+  ["Python's dump", "", '"cats"', 0],
+  ["a script", "", "cats", 1],
+])(".read of %s with a child before its parent", async (_, start, table, code) => {
+  const node = await family();
+  const file = join(dir, "cats.sql");
+  writeFileSync(
+    file,
+    `${start}BEGIN TRANSACTION;\nCREATE TABLE cats(home REFERENCES homes, kind CHECK (kind IN ("tabby")));
+INSERT INTO ${table} VALUES(1,'tabby');\nCREATE TABLE homes(id INTEGER PRIMARY KEY);\nINSERT INTO "homes" VALUES(1);\nCOMMIT;\n`,
+  );
+  expect(await run([`.read '${file}'`, "DELETE FROM users"], { node })).toMatchObject({ code });
+  // The dump's PRAGMA has ended with its file.
+  expect(await node.query("SELECT * FROM notes")).toHaveLength(code);
+});

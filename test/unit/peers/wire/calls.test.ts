@@ -97,7 +97,13 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
       ...requestOptions,
       options: {
         ...requestOptions.options,
-        outbox: { file: "a".repeat(32), account: "0".repeat(32), after: 2 ** 32 - 1, isLastTry: true, format: "json" },
+        outbox: {
+          file: "a".repeat(32),
+          account: "0".repeat(32),
+          after: 2 ** 32 - 1,
+          isLastTry: true,
+          format: "single",
+        },
       },
     },
     write: null,
@@ -473,4 +479,26 @@ test.each([
   });
   const read = readArguments("pipeline", overTheWire(written));
   expect(read.ok && read.value.requestOptions).toEqual({ ...limited, mayMove });
+});
+
+test.each([true, false])(
+  "a strict call with isExtensible %s differs only in a field that older leaders ignore",
+  (isExtensible) => {
+    const example = argumentExamples.databases;
+    const strict = { ...example.requestOptions, options: { ...example.requestOptions.options, isStrict: true } };
+    const marked = [writeArguments("databases", { ...example, requestOptions: strict, isExtensible })].flat();
+    expect(marked.with(7, requestOptions.linearizableTimeoutMs)).toEqual([writeArguments("databases", example)].flat());
+    const read = readArguments("databases", overTheWire(marked));
+    expect(read).toMatchObject({ value: { requestOptions: { options: { isStrict: true } } } });
+    expect(read.ok && read.value.isExtensible === true).toBe(isExtensible);
+  },
+);
+
+test("the writes of /outbox are strict even if their hub has not marked them", () => {
+  const outbox = { file: "a".repeat(32), account: "0".repeat(32), after: 0, isLastTry: false, format: "json" } as const;
+  const unmarked = { ...requestOptions, options: { ...requestOptions.options, outbox } };
+  const written = writeArguments("outbox", { ...argumentExamples.outbox, requestOptions: unmarked });
+  expect(readArguments("outbox", overTheWire(written))).toMatchObject({
+    value: { requestOptions: { options: { isStrict: true } } },
+  });
 });

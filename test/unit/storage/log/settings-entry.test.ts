@@ -73,3 +73,27 @@ test.each([
 ])("decoding rejects a settings entry that is malformed or from a newer version (case %#)", (body, reason) => {
   expect(decodeSettings(logIndex(3), body)).toEqual({ ok: false, error: expect.stringContaining(reason) });
 });
+
+test("the settings for foreign keys survive other changes, and fit beside the largest of them", async () => {
+  const index = logIndex(Number.MAX_SAFE_INTEGER);
+  const foreignKeysOff = { untilMs: 9_999_999_999_999, databases: Array.from({ length: 8 }, () => "1z141z3") };
+  const webhook = { through: index, timeMs: foreignKeysOff.untilMs };
+  const largest = { capture: { since: index }, webhook, databases: true, erasure: index, foreignKeysOff } as const;
+  const own = fc.record(
+    { foreignKeysFlag: fc.boolean(), foreignKeysPragma: fc.constant(true as const) },
+    { requiredKeys: [] },
+  );
+  await fc.assert(
+    fc.property(own, fc.constantFrom<ClusterSettings>(firstSettings, largest), (change, former) => {
+      const body = encodeSettings(settingsOf({ index, body: encodeSettings(former, change) }), {});
+      expect(settingsOf({ index, body })).toEqual({ ...former, ...change });
+      expect(body.length).toBeLessThanOrEqual(settingsBytesMax);
+    }),
+  );
+});
+
+test("an entry with a setting for foreign keys has an expired keysOff, so that 0.8.0 keeps it", () => {
+  const body = encodeSettings(firstSettings, { foreignKeysFlag: false });
+  expect(JSON.parse(new TextDecoder().decode(body))).toMatchObject({ version: 1, keysOff: [0, []] });
+  expect(hasSettings({ index: logIndex(4), term: term(1), body })).toBe(true);
+});
