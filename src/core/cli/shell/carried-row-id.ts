@@ -39,10 +39,9 @@ export class CarriedRowId {
     return texts.map((text) => (mayReadRowId(text) ? statementsOf(text).map(carried).join("\n;") : text));
   }
 
-  /** Returns a warning if the request's first write reads a counter that can't be carried over, or null. */
+  /** Returns a warning if the request's first write reads a number of changes, which can't be carried over, or null. */
   warningFor(texts: readonly string[]): string | null {
     const code = codeOf(texts.flatMap(statementsOf).find(changesRows) ?? "");
-    if (this.#rowId === null && code.includes("last_insert_rowid ( )")) return warningOf("last_insert_rowid()");
     if (code.includes("total_changes ( )")) return warningOf("total_changes()");
     return code.includes(" changes ( )") ? warningOf("changes()") : null;
   }

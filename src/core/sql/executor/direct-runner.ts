@@ -70,9 +70,10 @@ export class DirectRunner {
     this.#clock = clock;
   }
 
-  /** Returns null if the statement fails or is not a read. */
+  /** Returns null if the statement fails or is not a read. The connection must serve nothing but direct reads. */
   read(connection: SqlConnection, sql: string, values: readonly unknown[]): DirectRow[] | null {
     const { rows } = this.#sink;
+    connection.restoreCounters(callCounters);
     try {
       return this.#run(connection, this.#textOf(sql), values, true) === null ? rows : null;
     } finally {

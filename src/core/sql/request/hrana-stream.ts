@@ -40,7 +40,9 @@ const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
 
 /** Returns the baton for a stream: a version, the counters, and a list of its settings and stored SQL if there are any. */
 export function encodeBaton({ counters, settings, identity, texts }: HranaStream): string {
-  const baton = `0.${counters.lastInsertRowid}.${counters.changes}.${counters.totalChanges}`;
+  // Earlier releases read this as 0.
+  const rowId = counters.rowIdFailsIn === "statements" ? "-0" : counters.lastInsertRowid;
+  const baton = `0.${rowId}.${counters.changes}.${counters.totalChanges}`;
   // Earlier releases treat the identity as an unknown setting, and ignore it.
   const kept = [
     ...Object.entries(identity === undefined ? settings : { ...settings, identity: `${identity}` }),
@@ -85,7 +87,12 @@ export function decodeBaton(baton: string): Outcome<HranaStream> {
     else if (typeof name !== "number" || storeText(texts, name, value) !== null) return failed("unknown baton");
   }
   const rowid = BigInt.asIntN(64, BigInt(lastInsertRowid));
-  const counters = { lastInsertRowid: rowid, changes: Number(changes), totalChanges: Number(totalChanges) };
+  const counters: ChangeCounters = {
+    lastInsertRowid: rowid,
+    ...(lastInsertRowid === "-0" && { rowIdFailsIn: "statements" }),
+    changes: Number(changes),
+    totalChanges: Number(totalChanges),
+  };
   const { identity, ...pragmas } = settings;
   const stream = { counters, settings: pragmas, texts };
   return done(identity === undefined ? stream : { ...stream, identity: databaseIdentity(Number(identity)) });

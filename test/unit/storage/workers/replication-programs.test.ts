@@ -113,7 +113,7 @@ test("a settings entry replicates, survives a restart, and does not affect last_
   const change = { type: "append-settings", jobId: 7, term: term(1), change: { capture: true } } as const;
   const { settings, lastIndex, frames } = await tell(leader, change, "executed");
   expect([settings?.index, lastIndex, frames]).toEqual([3, 3, []]);
-  const [answer] = await leader.execute({ sql: ["DELETE FROM t WHERE x = 5"] });
+  const [answer] = await leader.execute({ sql: ["UPDATE t SET x = 1"] });
   expect(answer && resultText(answer)).toContain('"last_insert_id":1');
   const batch = await entriesFrom(leader, 1);
   if (batch === null) throw new Error("compacted");

@@ -201,7 +201,7 @@ describe("canceled requests in a group commit", () => {
     const engine = await freshEngine();
     const first = engine.request({ sql: [insert(1)] });
     const stuck = engine.request({ endpoint: "request", sql: [insert(2), sql] });
-    const last = engine.request({ sql: ["SELECT 1", insert(3)] });
+    const last = engine.request({ sql: ["UPDATE t SET rowid = rowid", insert(3)] });
     // The clock is read while the statement runs. The request is cancelled at that moment.
     const stop = engine.stopWhenAsked(stuck, 3);
     expect(engine.runRequests([first, stuck, last]).map(resultText)).toEqual([
@@ -257,7 +257,7 @@ describe("storage failures and rollbacks in a group commit", () => {
       Array(3).fill('{"results":[],"error":"no room on the disk"}'),
     );
     engine.storage.refusal = null;
-    expect(engine.run({ sql: ["SELECT 1"] })).toEqual([inserted(1)]);
+    expect(engine.run({ sql: ["UPDATE t SET rowid = rowid"] })).toEqual([inserted(1)]);
     expect(engine.run({ sql: ["SELECT * FROM more"] })).toEqual(['{"results":[{"error":"no such table: more"}]}']);
     expect(engine.run({ sql: [insert(4)] })).toEqual([inserted(4)]);
     expect(ids(engine)).toBe("1,4");

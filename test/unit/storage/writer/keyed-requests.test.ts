@@ -50,7 +50,7 @@ describe("replies stored in a group commit's log entries", () => {
     const vacuum = { forwardId: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
     expect(run(insert(1n, 1), vacuum, insert(3n, 8), insert(4n, 9))).toEqual([
       `${index}: 1 ${written(1)}`,
-      `${index + 1}: 2 json {"results":[{"last_insert_id":2,"rows_affected":1},{"last_insert_id":2,"rows_affected":1}]}`,
+      `${index + 1}: 2 json {"results":[{"last_insert_id":2,"rows_affected":1},{}]}`,
       `${index + 2}: 3 ${written(3)}`,
       `${index + 2}: 4 ${written(4)}`,
     ]);
