@@ -89,17 +89,23 @@ describe("a cluster with -http-db-domain and -tx-immediate", () => {
     expect(await statements(node, ["SELECT * FROM t"])).toMatchObject([{ results: { rows: [] } }]);
   });
 
-  test("POST / runs nothing if a statement is malformed, even one for a table that an earlier one creates", async () => {
+  test("POST / has no effect if a statement is malformed, even one that depends on an earlier one", async () => {
     const create = ["PRAGMA recursive_triggers=1", "CREATE TABLE fresh(a)"];
     for (const malformed of [
       "INSRT",
       "INSERT INTO fresh VALUES(1) x",
       "SELECT 'a",
       "SELECT (",
+      "ALTER TABLE fresh ADD b(",
       "SELECT 1; SELECT 2",
       "",
     ])
       expect((await send(node, "/", { statements: [...create, malformed] })).status, malformed).toBe(400);
+    for (const more of [
+      ["DROP TABLE here", "CREATE TABLE here(a,,)"],
+      ["SELECT missing", "INSRT"],
+    ])
+      expect((await send(node, "/", { statements: [...create, ...more] })).status).toBe(400);
     expect(
       await statements(node, ["PRAGMA recursive_triggers", ...create, "INSERT INTO fresh VALUES(1)"]),
     ).toMatchObject([{ results: { rows: [[0]] } }, { results: {} }, { results: {} }, { results: { rows_written: 1 } }]);

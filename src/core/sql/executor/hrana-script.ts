@@ -16,10 +16,8 @@ import {
   type HranaJson,
   hranaSqlError,
   ignoredRows,
-  interrupted,
   isInterrupt,
   isSqlError,
-  isTransient,
   type JsonReply,
   leftOpenError,
   namingLimit,
@@ -149,7 +147,7 @@ export class HranaScript implements ResultSink {
       case "execute":
         return yield* this.#statement(request.statement);
       case "batch":
-        return (this.#body.checksSyntax ? this.#malformed(request.steps) : null) ?? (yield* this.#batch(request.steps));
+        return yield* this.#batch(request.steps);
       case "sequence":
         return yield* this.#sequence(request.sql);
       case "describe":
@@ -166,20 +164,18 @@ export class HranaScript implements ResultSink {
     }
   }
 
-  /** Returns the error of the first step that is not one well-formed statement. Other errors may go away when earlier steps have run. */
-  #malformed(steps: Iterable<HranaStep>): StatementError | null {
+  /**
+   * Undoes the whole request if a step that has failed or was skipped is not one well-formed statement. A check in advance would miss
+   * some, because SQLite stops parsing at a name that only an earlier step frees or creates.
+   */
+  #requireWellFormed({ sql }: HranaStatement): void {
     const scope = this.#scope;
-    for (const { statement } of steps) {
-      const { sql } = statement;
-      if (scope.checkLimit() !== null) return interrupted;
-      if (endsAt(sql, 0)) return noStatement;
-      if (!endsAt(sql, statementEnd(sql, 0))) return manyStatements;
-      if (readTransactionVerb(sql) !== null) continue;
-      const prepared = scope.connection.describing(() => scope.prepare(sql, 0));
-      if (prepared.ok) prepared.value.statement?.release();
-      else if (isSyntaxError(prepared.error) || isTransient(prepared.error)) return prepared.error;
-    }
-    return null;
+    if (endsAt(sql, 0)) throw new Halt(noStatement);
+    if (!endsAt(sql, statementEnd(sql, 0))) throw new Halt(manyStatements);
+    if (readTransactionVerb(sql) !== null || scope.checkLimit() !== null) return;
+    const prepared = scope.connection.describing(() => scope.prepare(sql, 0));
+    if (prepared.ok) prepared.value.statement?.release();
+    else if (isSyntaxError(prepared.error)) throw new Halt(hranaSqlError({ offset: sql.length, ...prepared.error }));
   }
 
   /** Runs the steps whose conditions hold. */
@@ -194,6 +190,7 @@ export class HranaScript implements ResultSink {
       this.#sink.beginStep(succeeded.length);
       const runs = condition === null || this.#holds(condition, succeeded);
       const error = runs ? this.#counted(yield* this.#statement(statement)) : null;
+      if (this.#body.checksSyntax && (!runs || error !== null)) this.#requireWellFormed(statement);
       // libSQL's `migrate()` begins this way. It would ignore the step's error and go on, and then crash on an unhandled rejection.
       if (succeeded.length === 0 && error?.message.endsWith(foreignKeysRefusal)) throw new Halt(error);
       // In a cursor, an error follows its step's rows. Otherwise it replaces them, and is buffered until the batch ends.

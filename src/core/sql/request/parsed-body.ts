@@ -108,7 +108,7 @@ export interface HranaBody {
   readonly requests: Iterable<HranaRequest>;
   /** The SQL of all requests that run any. */
   readonly statements: Statements;
-  /** True if a batch runs none of its steps when one of them is malformed, as for `POST /`. */
+  /** True if a batch has no effect when one of its steps is malformed, as for `POST /`. */
   readonly checksSyntax: boolean;
   /** True if the last request closes the stream. */
   readonly isClosed: boolean;
