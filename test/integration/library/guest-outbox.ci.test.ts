@@ -332,7 +332,13 @@ test("each write of a backlog starts with fresh counters, runs its statements to
   const counted = ["INSERT INTO t VALUES(changes() || total_changes())"];
   const sale = ["UPDATE stock SET n = n - 1", "SELECT iif(n < 0, json('sold out'), n) FROM stock"];
   for (const write of [counted, counted, sale, [""]]) await guest.outbox.add(write);
-  const others = [["UPDATE stock SET n = ?"], ["INSERT INTO lines VALUES(99)"], ["DROP TABLE stock"]];
+  const others = [
+    ["INSERT INTO t VALUES(last_insert_rowid())"],
+    [`UPDATE stock SET n = 7 WHERE "gone" <> 1`],
+    ["UPDATE stock SET n = ?"],
+    ["INSERT INTO lines VALUES(99)"],
+    ["DROP TABLE stock"],
+  ];
   for (const write of [counted, counted, sale, [sale.join(";")], ...others]) await addWrite(guest, write);
   const hub = await startHub();
   const errors = [
@@ -340,6 +346,8 @@ test("each write of a backlog starts with fresh counters, runs its statements to
     "no SQL statement",
     "malformed JSON",
     "malformed JSON",
+    "last_insert_rowid",
+    "no such column",
     "not enough args",
     "FOREIGN KEY",
     "dropping stock",
