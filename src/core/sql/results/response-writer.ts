@@ -49,21 +49,18 @@ export class ResponseWriter implements ResultSink {
     return { type: "json", body: output.take(), failure: error === null ? null : plainFailure(error) };
   }
 
-  /**
-   * Writes the whole entry, because rqlite reads the counters after a statement's first step. SQLite keeps the counters of an earlier
-   * write, so they are left out after DDL, and if the entry's SQL has changed no row.
-   */
-  begin({ changesSchema }: SqlStatement): void {
-    const connection = this.#connection;
-    if (changesSchema || connection.totalChanges === this.#totalChangesBefore) this.endWriteEntry(0, 0);
-    else this.endWriteEntry(connection.lastInsertRowid, connection.changes);
-  }
+  begin(): void {}
 
   row(): "enough" {
     return "enough";
   }
 
-  end(): void {}
+  /** SQLite keeps the counters of an earlier write, so the entry has none after DDL, or if its SQL has changed no row. */
+  end({ changesSchema }: SqlStatement): void {
+    const connection = this.#connection;
+    if (changesSchema || connection.totalChanges === this.#totalChangesBefore) this.endWriteEntry(0, 0);
+    else this.endWriteEntry(connection.lastInsertRowid, connection.changes);
+  }
 
   beginEntry(): void {
     const { output } = this;

@@ -214,8 +214,8 @@ test("last_insert_rowid(), changes() and total_changes() don't leak between data
   filled("a", 5);
   engine.create("b");
   engine.run({ sql: ["CREATE TABLE t(v)", "INSERT INTO t(rowid) VALUES(77)"] }, ask("a", fill(9)));
-  const counters = "SELECT last_insert_rowid(), changes(), total_changes()";
-  expect([engine.values(undefined, counters), engine.values("b", counters)]).toEqual([[[77, 1, 1]], [[0, 0, 0]]]);
+  const counters = "SELECT nullif(last_insert_rowid(), 0), changes(), total_changes()";
+  expect([engine.values(undefined, counters), engine.values("b", counters)]).toEqual([[[77, 1, 1]], [[null, 0, 0]]]);
 });
 
 test("SQL in the default database can't modify the tables that store named databases, and VACUUM preserves them", () => {
