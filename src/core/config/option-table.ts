@@ -194,7 +194,7 @@ const cluster = {
 const storage = {
   fk: bool(
     false,
-    "Enforce foreign keys on rqlite's routes. The cluster keeps its setting until all voters have -fk, or all have -fk=false.",
+    "Enforce foreign keys on rqlite's routes. The cluster changes this once all voters have -fk, or -fk=false.",
   ),
   "sql-length-max": size(268_435_456n, "Maximum length of an SQL statement.", {
     ours: true,

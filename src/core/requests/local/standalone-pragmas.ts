@@ -81,6 +81,15 @@ const followsSetting = ({ endpoint, format, requestOptions }: NodeWork): boolean
 const changesSetting = (work: NodeWork): boolean =>
   followsSetting(work) && !isHrana(work.format) && work.requestOptions.options.tableRules === undefined;
 
+/**
+ * Whether a follower must forward a request that it could answer, because only the leader keeps a standalone `PRAGMA foreign_keys`.
+ * A libSQL client that reads the local copy stays with it, so that it can connect while its node is offline.
+ */
+export const concernsLeader = ({ endpoint, format, requestOptions }: NodeWork, summary: RequestSummary): boolean =>
+  summary.loneForeignKeys !== null &&
+  endpoint !== "query" &&
+  (!isHrana(format) || requestOptions.level === "linearizable");
+
 /** Returns the FNV-1a hash of a name, which is short enough for the cluster's settings. */
 function shortHash(name = ""): string {
   const add = (hash: number, letter: string): number => Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
