@@ -17,7 +17,8 @@ import {
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, isLoopback, isUnspecifiedIp } from "../config/mod.ts";
 import type { AcceptGuest, HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
-import type { Service } from "../service/mod.ts";
+import { housekeeper, internalOptions, type Service } from "../service/mod.ts";
+import { asOwnSql, plainOptions } from "../sql/results/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress } from "./bound-address.ts";
 import { listenError } from "./error-hints.ts";
@@ -249,6 +250,7 @@ async function serveInThreads(
       polls: system.cpus > config.httpThreads,
       wasm: await system.loadWasm(),
       listen: { ...settings, tls: https?.tls ?? null },
+      confirm: () => confirmLeadership(options.service),
       refusedHandshake: (...refusal) => https?.refused(...refusal),
       log: (text) => options.log.log("http", text),
     });
@@ -256,6 +258,17 @@ async function serveInThreads(
   } catch (error) {
     return failed(messageOf(error));
   }
+}
+
+/** Runs a linearizable read without a result. It has no timeout to spend on another leader. */
+async function confirmLeadership(service: Service): Promise<boolean> {
+  const body = new TextEncoder().encode(asOwnSql("SELECT 1"));
+  const requestOptions = internalOptions("linearizable", plainOptions, 0);
+  const reply = await service.submit(
+    { endpoint: "query", format: "text", body, requestOptions, isBarrier: true },
+    housekeeper,
+  );
+  return reply.type === "json" && reply.failure === null;
 }
 
 /** Returns the issuer for `-http-cert auto`. Throws if the node has no cluster key. */

@@ -34,7 +34,7 @@ export class Serving implements Workload {
     if (election === null || site.names.length === 1) return;
     const { name } = election;
     const isAnsweredThere = async (): Promise<boolean> => {
-      const read = () => client.send({ method: "GET", target: "/db/query?q=SELECT+1" }, name);
+      const read = () => client.send({ method: "GET", target: "/db/query?level=weak&q=SELECT+1" }, name);
       const replies = [await read(), await read(), await read()];
       return replies.some((reply) => reply.type === "answer" && reply.servedBy?.startsWith(`${name}:`));
     };

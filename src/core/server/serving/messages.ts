@@ -112,6 +112,8 @@ export interface MainSide extends GuestEvents {
   isRevoked(origin: RequestOrigin): Promise<{ readonly isRevoked: boolean }>;
   /** Asks for a `view`. The thread has the frames up to `newest`. */
   look(known: { readonly newest: LogIndex }): void;
+  /** Confirms with a majority that the node still leads, and waits until it can read every earlier commit. */
+  confirm(nothing: undefined): Promise<{ readonly isConfirmed: boolean }>;
   answered(request: AnsweredRequest): void;
   statements(report: { readonly rows: readonly StatementRow[] }): void;
   notice(line: { readonly text: string }): void;

@@ -33,6 +33,8 @@ export interface ServedNode {
   readonly refusedHandshake: HttpsOptions["refused"];
   /** Returns null while the node refuses reads. */
   host(): NodeHost | null;
+  /** Resolves to whether the node could run a linearizable read, and so has every earlier commit. */
+  confirm(): Promise<boolean>;
 }
 
 const levels: readonly ReadLevel[] = ["none", "weak", "auto", "linearizable"];
@@ -124,6 +126,7 @@ export class ServingThread {
       isRevoked: async (origin) => ({ isRevoked: await config.revocations.isRevoked(origin) }),
       userOf: async (origin) => ({ user: await config.userOf(origin) }),
       look: ({ newest }) => this.link.notify("view", this.#view(newest)),
+      confirm: async () => ({ isConfirmed: await this.#node.confirm() }),
       answered: (request) => config.answered?.(request),
       statements: ({ rows }) => this.#node.host()?.statements.add(rows),
       notice: ({ text }) => config.notice(text),

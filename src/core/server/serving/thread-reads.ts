@@ -1,6 +1,6 @@
 import { AssertionError, type LogIndex, logIndex, present } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import type { Reply, StatementCall } from "../../service/mod.ts";
+import type { ReadLevel, Reply, StatementCall } from "../../service/mod.ts";
 import { StatementCollector } from "../../sql/statistics/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
@@ -12,7 +12,7 @@ import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type Serv
 
 /** Maximum age of a view, because a stalled main thread can't report a loss of leadership. */
 const viewMsMax = 50;
-/** Number of reads that may wait for a view. Others go to the main thread. */
+/** Number of reads that may wait for a view, and for a confirmation. Others go to the main thread. */
 const waitingMax = 1_024;
 /** Time budget for reads per event loop iteration. Only this thread's clients wait for them. */
 const turnMs = 100;
@@ -23,6 +23,8 @@ type ReadPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 /** A read, with the value of `readsCell`, the end of the ring and the time as of its arrival. */
 interface ArrivedRead {
   readonly call: StatementCall;
+  /** The level that is left to check. */
+  readonly level: ReadLevel;
   readonly version: number;
   readonly ringAt: number;
   readonly sinceMs: number;
@@ -62,11 +64,14 @@ class History {
 /**
  * Short reads on a serving thread. Each read first takes the new commits from the ring, so that it sees every acknowledged write. A shared
  * counter shows whether anything else has changed since the thread's last view, in which case reads wait for a new one.
+ *
+ * On a leader with other voters, the linearizable reads of one event loop iteration share a confirmation by the main thread. They then
+ * arrive again as weak reads, which see at least what was committed when they first arrived.
  */
 export class ThreadReads {
   readonly #ports: ReadPorts;
   readonly #data: ReadData;
-  readonly #link: Pick<LinkToMain, "notify">;
+  readonly #link: Pick<LinkToMain, "notify" | "call">;
   readonly #counts: RunCounts;
   /** Null until the store is open. */
   #store: { readonly history: History; readonly reads: ShortReads } | null = null;
@@ -77,8 +82,12 @@ export class ThreadReads {
   /** Position in the ring up to which the thread has the commits. */
   #ringAt = 0;
   #waiting: ArrivedRead[] = [];
+  /** Linearizable reads that have arrived in this event loop iteration. */
+  #unconfirmed: ArrivedRead[] = [];
+  /** Their number, including those whose confirmation is in flight. */
+  #unconfirmedCount = 0;
 
-  constructor(ports: ReadPorts, data: ReadData, link: Pick<LinkToMain, "notify">, counts: RunCounts) {
+  constructor(ports: ReadPorts, data: ReadData, link: Pick<LinkToMain, "notify" | "call">, counts: RunCounts) {
     this.#ports = ports;
     this.#data = data;
     this.#link = link;
@@ -92,11 +101,15 @@ export class ThreadReads {
       answered(null);
       return;
     }
+    this.#arrive(call, requestOptions.level, answered);
+  }
+
+  #arrive(call: StatementCall, level: ReadLevel, answered: ArrivedRead["answered"]): void {
     // Read the ring before the counter, so that the counter reflects every commit before `ringAt` that bypassed the ring.
     const ringAt = ringEnd(this.#data.ring);
     const version = Atomics.load(this.#data.versions, readsCell);
     if (ringAt !== this.#ringAt && version === this.#view?.version && this.#askedMs === null) this.#takeCommits(ringAt);
-    this.#take({ call, version, ringAt, sinceMs: this.#ports.clock.monotonicMs(), answered });
+    this.#take({ call, level, version, ringAt, sinceMs: this.#ports.clock.monotonicMs(), answered });
   }
 
   #takeCommits(ringAt: number): void {
@@ -113,10 +126,12 @@ export class ThreadReads {
     const view = this.#view;
     const store = this.#store;
     const isRecent = view !== null && read.sinceMs - view.askedMs < viewMsMax;
-    if (view !== null && !view.levels.includes(requestOptions.level)) {
+    if (view !== null && !view.levels.includes(read.level)) {
       // The main thread checks the level again, so this read needs no new view.
       if (!isRecent) this.#ask();
-      read.answered(null);
+      const mayConfirm = read.level === "linearizable" && view.levels.includes("weak");
+      if (mayConfirm && this.#unconfirmedCount < waitingMax) this.#awaitConfirmation(read);
+      else read.answered(null);
     } else if (
       store !== null &&
       isRecent &&
@@ -128,6 +143,21 @@ export class ThreadReads {
     else {
       this.#waiting.push(read);
       this.#ask();
+    }
+  }
+
+  #awaitConfirmation(read: ArrivedRead): void {
+    this.#unconfirmedCount++;
+    if (this.#unconfirmed.push(read) === 1) this.#ports.timers.soon(() => void this.#confirm());
+  }
+
+  async #confirm(): Promise<void> {
+    const reads = this.#unconfirmed.splice(0);
+    const reply = await this.#link.call("confirm", undefined).catch(() => null);
+    this.#unconfirmedCount -= reads.length;
+    for (const { call, answered } of reads) {
+      if (reply?.isConfirmed === true) this.#arrive(call, "weak", answered);
+      else answered(null);
     }
   }
 

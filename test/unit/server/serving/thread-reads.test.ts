@@ -18,6 +18,9 @@ let reads: ThreadReads;
 /** The main thread's side: whether a view was asked for, the levels that it allows, whether it has sent the start, and the thread's last frames. */
 const main = { isAsked: false, levels: ["none", "weak"] as ReadLevel[], isStarted: false, newest: 0 };
 
+/** Answers each of the confirmations that the thread has asked for. */
+const confirmations: ((reply: { isConfirmed: boolean }) => void)[] = [];
+
 function sendView(): void {
   const { dir, base, committed: newest } = node;
   const bounds = { sqlBytesMax: 1e6, resultBytesMax: 1e6 };
@@ -75,6 +78,7 @@ beforeAll(async () => {
     notify: (method: string, known: unknown) => {
       if (method === "look") Object.assign(main, { isAsked: true }, known);
     },
+    call: () => new Promise<never>((resolve) => confirmations.push(resolve as (reply: object) => void)),
   };
   reads = new ThreadReads({ clock, timers, entropy, files: node.files }, { versions, ring, wasm }, link, {
     ...noResults.counts,
@@ -93,6 +97,22 @@ test("a read on an HTTP thread sees every earlier write, and contacts the main t
     ["to main", false],
     ["to main", false],
   ]);
+});
+
+test("concurrent linearizable reads on an HTTP thread share a confirmation, and see the commits before it", async () => {
+  const first = [begin("linearizable"), begin("linearizable")];
+  endTurn();
+  const late = begin("linearizable");
+  endTurn();
+  expect(confirmations).toHaveLength(2);
+  await write(7);
+  confirmations.shift()?.({ isConfirmed: true });
+  await expect.poll(() => main.isAsked).toBe(true);
+  sendView();
+  endTurn();
+  expect([...first, late].map(({ value }) => value)).toEqual([7, 7, "waits"]);
+  confirmations.shift()?.({ isConfirmed: false });
+  await expect.poll(() => late.value).toBe("to main");
 });
 
 test("an HTTP thread reads new commits from a shared ring buffer, and asks the main thread if it has fallen too far behind", async () => {
