@@ -174,10 +174,10 @@ test("rqlite-style requests inside a transaction follow rqlite's rules for param
   expect(client.call("execute", inserts)).toBe(
     '{"results":[{"last_insert_id":1,"rows_affected":1},{"columns":["name"],"types":["text"],"values":[["b"]]},' +
       '{"last_insert_id":3,"rows_affected":1},{"error":"UNIQUE constraint failed: foo.id"},' +
-      '{"last_insert_id":3}]}',
+      "{}]}",
   );
   expect(client.call("request", ["SELECT count(*) FROM foo", "DELETE FROM foo WHERE id > 9"])).toBe(
-    '{"results":[{"columns":["count(*)"],"types":["integer"],"values":[[3]]},{"last_insert_id":3}]}',
+    '{"results":[{"columns":["count(*)"],"types":["integer"],"values":[[3]]},{}]}',
   );
   const seen = client.call("query", ["SELECT * FROM foo"]);
   expect(client.send(["COMMIT"])).toContain('"baton":"0.');

@@ -75,7 +75,7 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
     expect(send(database(), "execute", ["-- nothing", "", " ; "])).toBe(entries("{}", "{}"));
   });
 
-  test("a statement that changes no rows reports the previous last_insert_id and rows_affected, as in rqlite", () => {
+  test("a statement that changes no rows has an empty entry", () => {
     const made = database();
     expect(
       send(made, "execute", [
@@ -92,14 +92,14 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
     ).toBe(
       entries(
         '{"last_insert_id":8,"rows_affected":2}',
-        '{"last_insert_id":8,"rows_affected":2}',
-        '{"last_insert_id":8,"rows_affected":2}',
+        "{}",
+        "{}",
         '{"last_insert_id":8,"rows_affected":1}',
-        '{"last_insert_id":8}',
-        '{"last_insert_id":8}',
-        '{"last_insert_id":8}',
+        "{}",
+        "{}",
+        "{}",
         duplicate,
-        '{"last_insert_id":8}',
+        "{}",
       ),
     );
   });
@@ -143,7 +143,7 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
         ["INSERT INTO t VALUES(3, 3)", "CREATE TABLE u(x)", "INSERT INTO t VALUES(1, 9)", "nonsense"],
         options,
       ),
-    ).toBe(entries(inserted(3), inserted(3), duplicate));
+    ).toBe(entries(inserted(3), "{}", duplicate));
     expect(
       send(made, "execute", ["INSERT INTO t VALUES(4, 4)", "nonsense", "INSERT INTO t VALUES(5, 5)"], options),
     ).toBe(entries(inserted(4), '{"error":"near \\"nonsense\\": syntax error"}'));
