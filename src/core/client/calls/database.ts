@@ -202,7 +202,7 @@ export type ChangeEvent =
 
 /** Options of `changes`. */
 export interface ChangesOptions {
-  /** The tables to follow. Default: all. The rows of views and of virtual tables, such as FTS5 and R-Tree, are never reported. */
+  /** The tables to follow. Default: all. Naming a view or a virtual table, such as FTS5 or R-Tree, is an error. */
   readonly tables?: readonly string[] | undefined;
   /** Resumes after the event with this index. Without it, only new changes are delivered. */
   readonly since?: number | undefined;
