@@ -81,25 +81,25 @@ const cases: readonly Case[] = [
   },
   {
     name: "last_insert_rowid() and changes() persist across requests, as in rqlite",
-    asks: [{ sql: ["INSERT INTO t VALUES(5),(6)"] }, request("SELECT last_insert_rowid() AS x"), { sql: ["SELECT 1"] }],
-    answers: [
-      '{"results":[{"last_insert_id":3,"rows_affected":2}]}',
-      values("x", 3),
-      '{"results":[{"last_insert_id":3,"rows_affected":2}]}',
+    asks: [
+      { sql: ["INSERT INTO t VALUES(5),(6)"] },
+      request("SELECT last_insert_rowid() AS x"),
+      request("SELECT changes() AS x"),
     ],
+    answers: ['{"results":[{"last_insert_id":3,"rows_affected":2}]}', values("x", 3), values("x", 2)],
   },
   {
     name: "last_insert_rowid() survives another request's INSERT OR ROLLBACK",
     asks: [
       { sql: ["INSERT INTO t VALUES(5),(6)"] },
       { sql: ["INSERT OR ROLLBACK INTO u VALUES(1)"] },
-      { sql: ["SELECT 1"] },
+      request("SELECT last_insert_rowid() AS x"),
       request("SELECT changes() AS x"),
     ],
     answers: [
       '{"results":[{"last_insert_id":3,"rows_affected":2}]}',
       error("UNIQUE constraint failed: u.x"),
-      '{"results":[{"last_insert_id":3}]}',
+      values("x", 3),
       values("x", 0),
     ],
   },
