@@ -1,5 +1,5 @@
 /** requests/queue: queued writes, sent to the leader in batches. */
 export { BatchWriter } from "./batch-writer.ts";
-export { runKeyed } from "./keyed-write.ts";
 export { checkQueued, isBarrier } from "./queue-check.ts";
 export { QueuedWrites } from "./queued-writes.ts";
+export { fitsBatch, runUnbatched } from "./unbatched-write.ts";

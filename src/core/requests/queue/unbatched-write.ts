@@ -1,0 +1,38 @@
+/**
+ * A batch can't honour an idempotency key or a standalone `PRAGMA foreign_keys`. Such a write waits for the earlier ones in the queue, and
+ * then runs like any other. Its client always waits for the commit, which keeps its later writes in order.
+ */
+import { internalOptions, type OwnSql, type QueueCall, type QueueReply } from "../../service/mod.ts";
+import { summaryOf } from "../../sql/request/mod.ts";
+import { choiceOf, plainOptions, refusal, withKey } from "../../sql/results/mod.ts";
+
+/** The main thread parses an entry for each statement, to find the first error. */
+const statementsMax = 100_000;
+
+/** Longer bodies contain more than a PRAGMA, so they are not worth reading again. */
+const pragmaBytesMax = 256;
+
+export const fitsBatch = ({ idempotencyKey, body }: QueueCall): boolean =>
+  idempotencyKey === undefined && (body.length > pragmaBytesMax || summaryOf("json", body).loneForeignKeys === null);
+
+/** `awaitEarlier` queues a barrier, whose sequence number the write takes. */
+export async function runUnbatched(
+  write: QueueCall,
+  statements: number,
+  sql: OwnSql,
+  awaitEarlier: () => Promise<QueueReply>,
+): Promise<QueueReply> {
+  const { body, transaction, isStrict, idempotencyKey, timeoutMs } = write;
+  if (statements > statementsMax) {
+    const message = `expected at most ${statementsMax} statements in a queued write with an idempotency key, found ${statements}`;
+    return refusal("IDEMPOTENCY_UNSUPPORTED", `${message}: leave queue out`);
+  }
+  const earlier = await awaitEarlier();
+  if (earlier.type !== "queued") return earlier;
+  // Nobody gets the rows of a RETURNING clause.
+  const limits = { rowsMax: 1, valueBytesMax: 1 };
+  const options = { ...plainOptions, ...choiceOf(write), ...limits, transaction, isStrict };
+  const answer = await sql.execute(body, withKey(internalOptions("weak", options, timeoutMs), idempotencyKey));
+  if (answer.ok) return { ...earlier, isReplayed: answer.value.replayed !== null };
+  return answer.error.type === "statement" ? { ...earlier, error: answer.error.message } : answer.error;
+}
