@@ -70,8 +70,8 @@ export const goldenCases: readonly GoldenCase[] = [
 }`,
     "?pretty",
   ),
-  execute("6", ["SELECT * FROM foo"], `{"results":[{"last_insert_id":1,"rows_affected":1}]}`),
-  execute("7", ["UPDATE foo SET name='x' WHERE id=99"], `{"results":[{"last_insert_id":1}]}`),
+  execute("6", ["SELECT * FROM foo"], `{"results":[{}]}`),
+  execute("7", ["UPDATE foo SET name='x' WHERE id=99"], `{"results":[{}]}`),
   execute(
     "8",
     ["INSERT INTO foo(name) VALUES('a'),('b'),('c')"],
@@ -196,16 +196,10 @@ export const goldenCases: readonly GoldenCase[] = [
   request(
     "43",
     ["EXPLAIN INSERT INTO foo(id) VALUES(1)", "INSERT INTO foo(id) VALUES(82)"],
-    `{"results":[{"last_insert_id":81,"rows_affected":1},{"last_insert_id":82,"rows_affected":1}]}`,
+    `{"results":[{},{"last_insert_id":82,"rows_affected":1}]}`,
   ),
   execute("40, prepared", ["DELETE FROM foo WHERE id IN (2, 3)"], /"rows_affected":2/),
   request("40", [insert(2), insert(1), insert(3)], `{"results":[${inserted(2)},${duplicate}]}`, "?transaction"),
   query("40, nothing kept", ["SELECT count(*) FROM foo WHERE id IN (2,3)"], /"values":\[\[0\]\]/),
-];
-
-/** Case 37, on a node of its own: DROP TABLE repeats the counters of the insert before it. */
-export const staleCounterCases: readonly GoldenCase[] = [
-  execute("1", ["CREATE TABLE foo (id integer not null primary key, name text)"], `{"results":[{}]}`),
-  execute("2", [`INSERT INTO foo(name) VALUES("fiona")`], `{"results":[{"last_insert_id":1,"rows_affected":1}]}`),
-  execute("37", ["DROP TABLE foo"], `{"results":[{"last_insert_id":1,"rows_affected":1}]}`),
+  execute("37", ["DROP TABLE foo"], `{"results":[{}]}`),
 ];

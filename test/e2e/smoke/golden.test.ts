@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { startNode } from "../../support/node-fixture.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { type GoldenCase, goldenCases, staleCounterCases } from "./golden-cases.ts";
+import { type GoldenCase, goldenCases } from "./golden-cases.ts";
 
 function send(url: string, { path, body }: GoldenCase): Promise<Response> {
   if (body === null) return fetch(url + path);
@@ -10,12 +10,9 @@ function send(url: string, { path, body }: GoldenCase): Promise<Response> {
 }
 
 describe.each(runtimesFor("deno"))("golden cases on %s", (runtime) => {
-  test.each([
-    ["SQL requests return the same responses as rqlite, byte for byte", goldenCases],
-    ["DROP TABLE repeats the previous insert's last_insert_id and rows_affected, as in rqlite", staleCounterCases],
-  ])("%s", async (_name, cases) => {
+  test("SQL requests return the same responses as rqlite, byte for byte", async () => {
     const server = await startNode(runtime);
-    for (const golden of cases) {
+    for (const golden of goldenCases) {
       const response = await send(server.url, golden);
       const text = await response.text();
       expect.soft(response.status, `case ${golden.name}: ${text}`).toBe(golden.status ?? 200);

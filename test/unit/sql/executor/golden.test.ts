@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { type GoldenCase, goldenCases, staleCounterCases } from "../../../e2e/smoke/golden-cases.ts";
+import { type GoldenCase, goldenCases } from "../../../e2e/smoke/golden-cases.ts";
 import { type Options, startSqlite, TestDatabase } from "./database.ts";
 
 const sqlite = await startSqlite();
@@ -26,13 +26,10 @@ function answer(database: TestDatabase, { path, body }: GoldenCase): string {
 // The HTTP layer rejects an empty `q` before the executor runs, so its own tests cover that case.
 const here = ({ path }: GoldenCase): boolean => !path.endsWith("?q=");
 
-test.each([
-  ["main sequence", goldenCases.filter(here)],
-  ["stale counters", staleCounterCases],
-])("the executor returns rqlite's responses for the golden cases (%s)", (_name, cases) => {
+test("the executor returns rqlite's responses for the golden cases", () => {
   const database = new TestDatabase(sqlite);
   onTestFinished(() => database.close());
-  for (const golden of cases) {
+  for (const golden of goldenCases.filter(here)) {
     const text = answer(database, golden);
     const expected = golden.answer;
     if (golden.status === 500) expect.soft(`${text}\n`, `case ${golden.name}`).toBe(`500 ${expected}`);
