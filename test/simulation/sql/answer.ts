@@ -14,7 +14,10 @@ export interface Expected extends Answer {
 
 /** Removes what a protocol puts around SQLite's message. */
 export const messageOf = (text: string): string =>
-  text.replace(/^(?:SQLITE_\w+: |sqlite3 result code \d+: |SQL(?:ite| input) error: )+| \(at offset \d+\)$/g, "");
+  text.replace(
+    /^(?:SQLITE_\w+: |SQLite3Error: |sqlite3 result code \d+: |SQL(?:ite| input) error: )+| \(at offset \d+\)$/g,
+    "",
+  );
 
 export const failedWith = (text: string): Answer => ({ error: messageOf(text) });
 

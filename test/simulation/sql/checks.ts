@@ -94,15 +94,15 @@ async function checkChanges(world: World, { database }: Step, rng: Rng): Promise
   world.compare(copy.runAll(sqls), plain.runAll(sqls), startsOver ? "a backup" : "a replayed change stream");
 }
 
-/** A stream never reports the rows of a virtual table, so a node that is asked for them must say so. */
-async function checkWarning({ simulated: cluster }: World, { database }: Step, rng: Rng): Promise<void> {
+/** A stream never reports the rows of a virtual table, so a node that is asked for them must refuse. */
+async function checkRefusal({ simulated: cluster }: World, { database }: Step, rng: Rng): Promise<void> {
   using plain = new PlainConnection(database);
   if (hasFailed(plain.describe("SELECT * FROM f"))) return;
   await cluster.sleep(deliveryMs);
   const url = urlOf("/db/changes", database, "tables=f");
-  await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: deliveryMs });
-  if (!cluster.sim.trace.lines.some(({ text }) => text.includes('selects the virtual table "f"')))
-    throw new Violation("a node warns of tables whose rows it doesn't report", url);
+  const reply = await cluster.send(rng.pick(cluster.nodes), url, { ...asLines, waitMsMax: deliveryMs });
+  if (reply.type !== "answer" || reply.status !== 400)
+    throw new Violation("a node refuses a stream that can never report anything", url);
 }
 
 const liveQueries = [...views, "t1"].map((name) => `SELECT * FROM ${name}`);
@@ -144,6 +144,6 @@ export const checks: Record<string, Path> = {
   "check of the content": { weight: 3, run: checkContent },
   "check of a dump": { weight: 1, run: checkDump },
   "check of the change stream": { weight: 4, needs: "change recording", run: checkChanges },
-  "check of a virtual table's stream": { weight: 1, needs: "change recording", run: checkWarning },
+  "check of a virtual table's stream": { weight: 1, needs: "change recording", run: checkRefusal },
   "check of live queries": { weight: 3, needs: "live queries", run: checkLiveQueries },
 };

@@ -1,11 +1,12 @@
 /**
  * The deliberate differences between quolite and plain SQLite. Any other one is a bug. The code below removes some from the answers, and
- * histories avoid the following ones:
+ * `Rules` in plain-sqlite.ts and own-transaction.ts add quolite's stricter rules to plain SQLite. Histories avoid the following ones:
  *
  * - Settings end with their request or stream, and a transaction that a request leaves open is rolled back.
  * - Only streams and open transactions have temporary objects, and only named databases can be attached.
  * - `PRAGMA foreign_keys=OFF` also works inside a transaction, and PRAGMAs that tune files and caches have no effect.
- * - As in rqlite, `/db/execute` returns no rows for a query, and a string of several reads runs only its last.
+ * - As in rqlite, `/db/execute` returns no rows for a query, and a string of several reads runs only its last. A query whose rows nobody
+ *   gets stops at the first.
  * - All clients of rqlite's API share their counters, so these are read only after a write of the same request. `total_changes()` may
  *   leave out FTS5's own writes, and after a VACUUM, `last_insert_rowid()` also counts quolite's hidden tables.
  * - A change stream reports a schema change without the settings under which it ran, such as `legacy_alter_table`.
@@ -31,6 +32,17 @@ import type { Feature } from "./step.ts";
 export const inPlainDialect = (sql: string): string =>
   sql === vectorSearch ? "SELECT id FROM e INDEXED BY near WHERE v IS NOT NULL" : sql;
 
+export const lacksValue = "a value is missing";
+export const lacksInsert = "nothing was inserted";
+export const hasChildRows = "child rows would be lost";
+
+/** Replaces each of quolite's messages that `pattern` matches by the one that `PlainConnection` has for this rule. */
+const refusal = (reason: string, pattern: RegExp, message: string): Difference => ({
+  reason,
+  appliesTo: (_, { error = "" }) => pattern.test(error),
+  mask: (answer) => (pattern.test(answer.error ?? "") ? { error: answer.error?.replace(pattern, message) } : answer),
+});
+
 interface Difference {
   readonly reason: string;
   readonly feature?: Feature;
@@ -40,6 +52,10 @@ interface Difference {
 }
 
 const differences: readonly Difference[] = [
+  refusal("A missing value is an error.", /^(?:not enough args.*|the statement got 0 instead of 1 values)/, lacksValue),
+  refusal("An unknown name in double quotes gets advice.", /^(no such column: )"(\w+)" - should.*/, "$1$2"),
+  refusal("`last_insert_rowid()` needs an insert.", /^last_insert_rowid\(\).*/, lacksInsert),
+  refusal("`strict` protects child rows from a DROP TABLE.", /^dropping .*PRAGMA foreign_keys=OFF.*/, hasChildRows),
   {
     reason: "A vector search has its own message for a missing index.",
     appliesTo: (sql) => sql === vectorSearch,

@@ -24,7 +24,8 @@ async function transferLeadership(world: World, _step: Step, rng: Rng): Promise<
 
 async function backUp(world: World, { database }: Step, rng: Rng): Promise<void> {
   const bytes = await world.cluster.fetch(rng, urlOf("/db/backup", database), { method: "GET" });
-  world.backups.set(database, { bytes, plainFiles: new Map(world.databases.map((name) => [name, fileOf(name)])) });
+  const plainFiles = new Map(world.databases.map((name) => [name, fileOf(name)]));
+  world.backups.set(database, { bytes, plainFiles, withForeignKeys: new Set(world.withForeignKeys) });
 }
 
 /** Goes back to a backup, after which schema versions are used a second time. That of the default database includes the named ones. */
@@ -33,10 +34,11 @@ async function load(world: World, { database }: Step, rng: Rng): Promise<void> {
   const backup = world.backups.get(source);
   if (backup === undefined) return;
   await world.cluster.fetch(rng, urlOf("/db/load", database), { body: backup.bytes });
+  if (database !== defaultDatabase) return world.replace(database, backup.plainFiles.get(source));
   // The loaded file may have other databases under the same names, which ends their streams.
-  if (database === defaultDatabase) world.abandonStreams(namedDatabases);
-  if (database === defaultDatabase) for (const [name, file] of backup.plainFiles) world.replace(name, file);
-  else world.replace(database, backup.plainFiles.get(source));
+  world.abandonStreams(namedDatabases);
+  for (const [name, file] of backup.plainFiles) world.replace(name, file);
+  for (const name of namedDatabases) world.setForeignKeys(name, backup.withForeignKeys.has(name));
 }
 
 /** Replaces a named database by a copy of the other, so that they share a schema again. */
@@ -51,6 +53,7 @@ async function copy(world: World, { database }: Step, rng: Rng): Promise<void> {
   await world.cluster.fetch(rng, `/databases/${database}`, { method: "DELETE" });
   await world.cluster.fetch(rng, `/databases/${database}?from=${source}`);
   world.replace(database, fileOf(source));
+  world.setForeignKeys(database, world.withForeignKeys.has(source));
 }
 
 /** It outlasts every time limit of a slow thread, but would end if a subscriber were told to replay it. */

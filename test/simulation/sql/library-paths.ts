@@ -4,7 +4,7 @@ import type { Rng } from "../../support/rng.ts";
 import { type Answer, exactValue, failedWith } from "./answer.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
 import { drawsCommit, modesOf } from "./rqlite-paths.ts";
-import { defaultDatabase, mixed, type Path, withSavepoints } from "./step.ts";
+import { application, defaultDatabase, type Path, withSavepoints } from "./step.ts";
 import type { World } from "./world.ts";
 
 const ofError = (error: Error): Answer => failedWith(error.message);
@@ -29,18 +29,34 @@ interface Sides {
   readonly plain: PlainConnection;
 }
 
+/** Sometimes turns on a setting that the library keeps, and returns the PRAGMA for quolite's side. */
+export function drawSetting(world: World, plain: PlainConnection, rng: Rng): string | null {
+  if (rng.chance(0.7)) return null;
+  const legacy = world.has("change recording") ? [] : ["legacy_alter_table"];
+  const setting = `PRAGMA ${rng.pick(["recursive_triggers", "case_sensitive_like", ...legacy])} = ON`;
+  world.cluster.note(`  execute("${setting}")`);
+  plain.run(setting);
+  return setting;
+}
+
 const embedded =
-  (application: (sides: Sides, sqls: readonly string[], rng: Rng) => Promise<void>): Path["run"] =>
+  (program: (sides: Sides, sqls: readonly string[], rng: Rng) => Promise<void>): Path["run"] =>
   async (world, { database, sqls }, rng) => {
-    using plain = world.plain(database, "libSQL");
+    using plain = world.plain(database, "library");
     world.cluster.note(`the library, in the database ${database}:`);
-    await world.cluster.withLibrary(rng.pick(world.cluster.nodes), (root) =>
-      application({ world, plain, db: database === defaultDatabase ? root : root.database(database) }, sqls, rng),
-    );
+    const setting = drawSetting(world, plain, rng);
+    await world.cluster.withLibrary(rng.pick(world.cluster.nodes), async (root) => {
+      const db = database === defaultDatabase ? root : root.database(database);
+      if (setting !== null) await db.execute(setting);
+      await program({ world, plain, db }, sqls, rng);
+    });
   };
 
 async function calls({ world, db, plain }: Sides, sqls: readonly string[]): Promise<void> {
-  for (const sql of sqls) world.compare([await call(world, db, sql)], [plain.run(sql)]);
+  for (const sql of sqls) {
+    plain.forgetRowId();
+    world.compare([await call(world, db, sql)], [plain.run(sql)]);
+  }
 }
 
 async function batch({ world, db, plain }: Sides, sqls: readonly string[]): Promise<void> {
@@ -73,7 +89,7 @@ async function transaction({ world, db, plain }: Sides, sqls: readonly string[],
 }
 
 export const libraryPaths: Record<string, Path> = {
-  "library calls": { weight: 8, rival: "failing", draw: mixed, run: embedded(calls) },
-  "library batch": { weight: 3, rival: "failing", draw: mixed, run: embedded(batch) },
+  "library calls": { weight: 8, rival: "failing", draw: application, run: embedded(calls) },
+  "library batch": { weight: 3, rival: "failing", draw: application, run: embedded(batch) },
   "library transaction": { weight: 6, draw: withSavepoints, run: embedded(transaction) },
 };

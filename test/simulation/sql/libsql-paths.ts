@@ -3,7 +3,7 @@ import type { Rng } from "../../support/rng.ts";
 import { type Answer, type Expected, hasFailed, sqlsOf } from "./answer.ts";
 import { onlySkipsRows } from "./differences.ts";
 import { LibsqlStream } from "./libsql-stream.ts";
-import { type Statements, vectorSearch } from "./statements.ts";
+import { missingValue, type Statements, vectorSearch } from "./statements.ts";
 import { defaultDatabase, namedDatabases, type Path, type Step, withSavepoints, withTransactions } from "./step.ts";
 import type { World } from "./world.ts";
 
@@ -102,7 +102,8 @@ async function behindLock(world: World, { database, sqls, rivalSqls }: Step, rng
   const { ours, plain } = lastingStream(world, database);
   const [first = ""] = sqls;
   // Other statements would not wait.
-  if (hasFailed(plain.describe(first)) || !/^(?:INSERT|REPLACE|UPDATE|DELETE|ALTER)/.test(first)) return;
+  const isWrite = /^(?:INSERT|REPLACE|UPDATE|DELETE|ALTER)/.test(first);
+  if (!isWrite || first.includes(missingValue) || hasFailed(plain.describe(first))) return;
   const rival = new LibsqlStream(world.cluster, database);
   using plainRival = world.plain(database, "libSQL");
   const ofRival = plainRival.runInTransaction([...rivalSqls, "COMMIT", "ROLLBACK"]);

@@ -5,8 +5,8 @@ import type { Rng } from "../../support/rng.ts";
 import { Violation } from "../harness/simulation.ts";
 import { failedWith } from "./answer.ts";
 import { type Call, textOf } from "./cluster.ts";
-import { libraryPaths } from "./library-paths.ts";
-import { rqlitePaths, withoutReads } from "./rqlite-paths.ts";
+import { drawSetting, libraryPaths } from "./library-paths.ts";
+import { rqlitePaths } from "./rqlite-paths.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { defaultDatabase, type Path } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
@@ -24,26 +24,32 @@ async function catchUp({ cluster }: World, rng: Rng): Promise<void> {
   while (!textOf(await ask()).includes('"values"')) await cluster.sleep(100);
 }
 
-async function addInLibrary({ cluster }: World, database: string, sqls: readonly string[], rng: Rng) {
+async function addInLibrary(
+  { cluster }: World,
+  database: string,
+  sqls: readonly string[],
+  setting: string | null,
+  rng: Rng,
+) {
   cluster.note(`the guest's library, in the database ${database}: outbox.add(${JSON.stringify(sqls)})`);
-  return cluster.withLibrary(await cluster.guest(rng), (db) =>
-    (database === defaultDatabase ? db : db.database(database)).outbox.add(sqls),
-  );
+  return cluster.withLibrary(await cluster.guest(rng), async (root) => {
+    const db = database === defaultDatabase ? root : root.database(database);
+    if (setting !== null) await db.execute(setting);
+    return db.outbox.add(sqls);
+  });
 }
 
 /** The writes that are added while the first is on its way share a batch. */
 async function addAll(world: World, database: string, writes: readonly (readonly string[])[], rng: Rng): Promise<void> {
   await catchUp(world, rng);
   const added = [];
-  for (const all of writes) {
+  for (const sqls of writes) {
     // The library of real nodes is `quolite/client`, which has no outbox.
     const usesLibrary = rng.chance(0.5) && world.cluster instanceof SimulatedCluster;
-    const sqls = usesLibrary ? all : withoutReads(all);
-    if (sqls.length === 0) continue;
+    using plain = world.plain(database, usesLibrary ? "library" : "/outbox");
     const { id } = usesLibrary
-      ? await addInLibrary(world, database, sqls, rng)
+      ? await addInLibrary(world, database, sqls, drawSetting(world, plain, rng), rng)
       : await askGuest<{ id: string }>(world, rng, urlOf("/outbox", database), { body: sqls });
-    using plain = world.plain(database, usesLibrary ? "libSQL" : "rqlite");
     added.push({ id, expected: plain.runAtomically(sqls) });
   }
   const { rejected } = await askGuest<OutboxStatus>(world, rng, "/outbox/flush?timeout=50s");
@@ -65,10 +71,15 @@ function orOutbox(usual: Path | undefined, split: (sqls: readonly string[]) => (
   return { ...path, run };
 }
 
+/** Makes several writes, of which a later one may refer to a row or a column that it must not find. */
+const inPairs = (sqls: readonly string[]): string[][] =>
+  Array.from({ length: Math.ceil(sqls.length / 2) }, (_, pair) => sqls.slice(2 * pair, 2 * pair + 2));
+
 /** These replace the paths of the same names, whose statements suit an outbox. */
 export const outboxPaths: Record<string, Path> = {
   "execute in a transaction": orOutbox(rqlitePaths["execute in a transaction"], (sqls) => [sqls]),
   "request in a transaction": orOutbox(rqlitePaths["request in a transaction"], (sqls) => [sqls]),
   "library batch": orOutbox(libraryPaths["library batch"], (sqls) => [sqls]),
+  "library calls": orOutbox(libraryPaths["library calls"], inPairs),
   "short writes": orOutbox(rqlitePaths["short writes"], (sqls) => sqls.map((sql) => [sql])),
 };

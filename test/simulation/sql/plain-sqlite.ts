@@ -1,7 +1,7 @@
 /** SQLite's official build with its own JavaScript, VFS and instance. None of quolite's code runs here. */
 import sqlite3InitModule, { type Database, type SqlValue } from "@sqlite.org/sqlite-wasm";
 import { type Answer, type Expected, exactValue, failedWith, hasFailed } from "./answer.ts";
-import { inPlainDialect } from "./differences.ts";
+import { hasChildRows, inPlainDialect, lacksInsert, lacksValue } from "./differences.ts";
 
 export const sqlite = await sqlite3InitModule();
 // It would print each statement that fails.
@@ -21,16 +21,35 @@ export function fileOf(name: string): Uint8Array {
   return connection.image();
 }
 
+/** What quolite enforces for a client, beyond SQLite's defaults. */
+export interface Rules {
+  readonly foreignKeys?: boolean;
+  /** An unknown name in double quotes is an error, unless it is in a stored definition or in a query of the schema. */
+  readonly names?: boolean;
+  /** DROP TABLE fails if it could delete or change rows of another table. */
+  readonly childRows?: boolean;
+  /** `last_insert_rowid()` fails instead of returning 0. */
+  readonly rowId?: boolean;
+}
+
 /** One client's connection. */
 export class PlainConnection implements Disposable {
   readonly db: Database;
+  readonly #rules: Rules;
 
-  constructor(file: string, hasForeignKeys = false) {
+  constructor(file: string, rules: Rules = {}) {
+    this.#rules = rules;
     this.db = new sqlite.oo1.DB(file);
     this.db.createFunction("libsql_vector_idx", () => 0, { arity: -1, deterministic: true });
     for (const option of [capi.SQLITE_DBCONFIG_DQS_DML, capi.SQLITE_DBCONFIG_DQS_DDL])
       capi.sqlite3_db_config(this.db, option, 1, 0);
-    this.#exec(`PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF; PRAGMA foreign_keys=${hasForeignKeys}`);
+    this.#exec(`PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF; PRAGMA foreign_keys=${rules.foreignKeys === true}`);
+    if (rules.rowId) this.db.createFunction("last_insert_rowid", () => this.#lastRowId(), { arity: 0 });
+  }
+
+  /** Begins another call of the library. */
+  forgetRowId(): void {
+    capi.sqlite3_set_last_insert_rowid(this.db, 0n);
   }
 
   get inTransaction(): boolean {
@@ -57,8 +76,9 @@ export class PlainConnection implements Disposable {
     // The PRAGMA has no effect then, except that it damages the built-in LIKE of all connections, also in later seeds.
     if (sql.startsWith("PRAGMA case_sensitive_like") && this.#hasRunningStatement)
       return { sql, columns: [], rows: [] };
+    if (this.#rules.childRows && this.#dropsChildRows(sql)) return { sql, error: hasChildRows };
     try {
-      return { sql, ...this.#answerWithValidSchema(inPlainDialect(sql), values) };
+      return { sql, ...this.#answerWithValidSchema(this.#withNames(inPlainDialect(sql)), values) };
     } catch (error) {
       if (!(error instanceof sqlite.SQLite3Error)) throw error;
       // Until the next read, a failed ALTER TABLE leaves its schema parsed, and an R-Tree keeps its lock after a failed write or
@@ -75,7 +95,7 @@ export class PlainConnection implements Disposable {
 
   describe(sql: string): Expected {
     try {
-      const statement = this.db.prepare(sql);
+      const statement = this.db.prepare(this.#withNames(sql));
       const columns = statement.columnCount === 0 ? [] : statement.getColumnNames();
       statement.finalize();
       return { sql, columns };
@@ -114,6 +134,32 @@ export class PlainConnection implements Disposable {
     this.db.close();
   }
 
+  /** A name in backticks is never a string. A statement that fails in any case keeps its own error. */
+  #withNames(sql: string): string {
+    if (!this.#rules.names || !sql.includes('"') || sql.includes("sqlite_schema")) return sql;
+    this.db.prepare(sql).finalize();
+    return sql.replaceAll('"', "`");
+  }
+
+  #lastRowId(): bigint {
+    const id = capi.sqlite3_last_insert_rowid(this.db);
+    if (id === 0n) throw new sqlite.SQLite3Error(lacksInsert);
+    return id;
+  }
+
+  #dropsChildRows(sql: string): boolean {
+    const parent = /^DROP TABLE (?:IF EXISTS )?(t\d)$/.exec(sql)?.[1];
+    if (parent === undefined) return false;
+    const rowsOf = (query: string) => this.run(query).rows ?? [];
+    const keys = rowsOf(
+      `SELECT name, "from" FROM sqlite_schema, pragma_foreign_key_list(name)
+      WHERE name <> '${parent}' AND "table" = '${parent}' AND on_delete <> 'NO ACTION'`,
+    );
+    return keys.some(
+      ([child, key]) => rowsOf(`SELECT 1 FROM ${child} AS c, ${parent} WHERE c.${key} NOTNULL`).length > 0,
+    );
+  }
+
   /** An R-Tree keeps a statement running from a write until the end of the transaction. */
   get #hasRunningStatement(): boolean {
     let statement = capi.sqlite3_next_stmt(this.db, 0);
@@ -138,6 +184,7 @@ export class PlainConnection implements Disposable {
     const statement = this.db.prepare(sql);
     try {
       if (values.length > 0) statement.bind(values);
+      else if (statement.parameterCount > 0) return { error: lacksValue };
       const rows = [];
       while (statement.step()) rows.push(statement.get([]).map(exactValue));
       const columns = statement.columnCount === 0 ? [] : statement.getColumnNames();

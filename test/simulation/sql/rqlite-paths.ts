@@ -4,7 +4,9 @@ import { type Answer, type Expected, failedWith, hasFailed, sqlsOf } from "./ans
 import { textOf } from "./cluster.ts";
 import { dropsStatistics, goesOnAfterErrors, onlySkipsRows } from "./differences.ts";
 import { endless } from "./events.ts";
+import { runAsRequest } from "./own-transaction.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
+import { isLateCheck } from "./statements.ts";
 import { type Feature, mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
 
@@ -40,7 +42,7 @@ export async function sendFailingRival(world: World, { database, rivalSqls }: St
 }
 
 const isRead = (sql: string): boolean => /^(?:SELECT|EXPLAIN|PRAGMA (?!.*=))/.test(sql);
-export const withoutReads = (sqls: readonly string[]): string[] => sqls.filter((sql) => !isRead(sql));
+const withoutReads = (sqls: readonly string[]): string[] => sqls.filter((sql) => !isRead(sql));
 const endings = ["", "", "", "", ";", "; -- note", " /* note */ ; /* ; */"] as const;
 
 /** Sends the same statement as a client with placeholders would. */
@@ -57,29 +59,39 @@ function spelled(sqls: readonly string[], rng: Rng): unknown[] {
   return rng.chance(0.3) ? ended.map(withParameter) : ended;
 }
 
+const keyOf = ({ database, seed }: Step): Record<string, string> => ({ "idempotency-key": `${database}-${seed}` });
+
+/** Decides whether a request comes from the shell or the console. */
+const drawsStrict = (sqls: readonly string[], rng: Rng): boolean =>
+  rng.chance(0.3) && !sqls.some((sql) => sql.includes('"text"'));
+
 function request(route: "/db/execute" | "/db/request", isAtomic: boolean): Path["run"] {
   return async (world, step, rng) => {
     const sqls = route === "/db/execute" ? withoutReads(step.sqls) : step.sqls;
     if (sqls.length === 0) return;
-    using plain = world.plain(step.database, "rqlite");
-    const expected = isAtomic ? plain.runAtomically(sqls) : plain.runAll(sqls);
-    const url = urlOf(route, step.database, "exact", isAtomic && "transaction", rng.chance(0.15) && "db_timeout=30s");
+    const isStrict = drawsStrict(sqls, rng);
+    using plain = world.plain(step.database, isStrict ? "strict" : "rqlite");
+    const expected = isAtomic ? plain.runAtomically(sqls) : runAsRequest(plain, sqls);
+    const timeout = rng.chance(0.15) && "db_timeout=30s";
+    const url = urlOf(route, step.database, "exact", isAtomic && "transaction", isStrict && "strict", timeout);
     const body = spelled(isAtomic && !goesOnAfterErrors(sqls) ? sqls : sqlsOf(expected), rng);
     const hasKey = world.has("idempotency keys") && rng.chance(0.4);
-    const headers = hasKey ? { "idempotency-key": `${step.database}-${step.seed}` } : undefined;
+    const headers = hasKey ? keyOf(step) : undefined;
     world.compare(await post(world, rng, url, body, headers), expected);
     if (hasKey && rng.chance(0.5)) world.compare(await post(world, rng, url, body, headers), expected);
   };
 }
 
 export async function query(world: World, { database, sqls, seed }: Step, rng: Rng): Promise<void> {
-  using plain = world.plain(database, "rqlite");
-  const level = rng.pick(["weak", "weak", "linearizable", "linearizable", "strong"]);
+  const isStrict = drawsStrict(sqls, rng);
+  using plain = world.plain(database, isStrict ? "strict" : "rqlite");
+  const level = rng.pick(["weak", "weak", "", "linearizable", "strong"]);
   const url = urlOf(
     "/db/query",
     database,
     "exact",
-    `level=${level}`,
+    level !== "" && `level=${level}`,
+    isStrict && "strict",
     rng.chance(0.1) && "transaction",
     seed % 3 === 0 && "db_timeout=30s",
   );
@@ -87,21 +99,38 @@ export async function query(world: World, { database, sqls, seed }: Step, rng: R
 }
 
 /** The rival queues its statements first and doesn't wait, so that both requests are written in one batch. */
-async function queue(world: World, { database, sqls, rivalSqls }: Step, rng: Rng): Promise<void> {
+async function queue(world: World, step: Step, rng: Rng): Promise<void> {
+  const { database, sqls, rivalSqls } = step;
   if (withoutReads(sqls).length === 0) return;
   const node = rng.pick(world.cluster.nodes);
   for (const own of [rivalSqls, sqls]) {
-    using plain = world.plain(database, "rqlite");
-    const expected = plain.runAll(withoutReads(own));
-    if (expected.length === 0) continue;
-    const url = urlOf("/db/execute", database, "queue", own === sqls && "wait");
-    const reply = await world.cluster.send(node, url, { body: sqlsOf(expected) });
-    if (own === sqls) world.compareOutcome(answerOf(JSON.parse(textOf(reply))), expected);
+    const isStrict = drawsStrict(own, rng);
+    using plain = world.plain(database, isStrict ? "strict" : "rqlite");
+    const writes = withoutReads(own);
+    if (writes.length === 0) continue;
+    const isAtomic = rng.chance(0.5) && !writes.some((sql) => /^(?:BEGIN|COMMIT|ROLLBACK)\b(?! TO)/.test(sql));
+    const expected = isAtomic ? plain.runAtomically(writes) : runAsRequest(plain, writes);
+    const url = urlOf(
+      "/db/execute",
+      database,
+      "queue",
+      own === sqls && "wait",
+      isAtomic && "transaction",
+      isStrict && "strict",
+    );
+    const hasKey = own === sqls && world.has("idempotency keys") && rng.chance(0.3);
+    const call = { body: isAtomic ? writes : sqlsOf(expected), ...(hasKey && { headers: keyOf(step) }) };
+    for (let attempt = 0; attempt < (hasKey ? 2 : 1); attempt++) {
+      const reply = await world.cluster.send(node, url, call);
+      if (own === sqls) world.compareOutcome(answerOf(JSON.parse(textOf(reply))), expected);
+    }
   }
 }
 
 /** Sends all statements in one string, which ends at its first error. */
-async function script(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
+async function script(world: World, step: Step, rng: Rng): Promise<void> {
+  const { database } = step;
+  const sqls = step.sqls.filter((sql) => !isLateCheck(sql));
   using plain = world.plain(database, "rqlite");
   // As in rqlite, a string of reads runs only its last one.
   if (sqls.every(isRead)) return;
@@ -125,12 +154,13 @@ async function script(world: World, { database, sqls }: Step, rng: Rng): Promise
 
 async function interactive(world: World, { database, sqls }: Step, rng: Rng): Promise<void> {
   const { cluster } = world;
-  using plain = world.plain(database, "rqlite");
+  const strict = drawsStrict(sqls, rng) && "strict";
+  using plain = world.plain(database, strict || "rqlite");
   const mode = rng.pick(modesOf(world));
-  const beginUrl = urlOf("/db/transaction", database, `mode=${mode}`);
+  const beginUrl = urlOf("/db/transaction", database, `mode=${mode}`, strict);
   const [token] = Object.values(await cluster.json<object>(rng, beginUrl));
   let seq = 0;
-  const next = (route: string) => urlOf(route, database, `tx=${token}`, `seq=${++seq}`);
+  const next = (route: string) => urlOf(route, database, `tx=${token}`, `seq=${++seq}`, strict);
   const answers = plain.runInTransaction(sqls);
   for (const expected of answers)
     world.compare(await post(world, rng, `${next("/db/request")}&exact`, spelled([expected.sql], rng)), [expected]);
@@ -153,7 +183,7 @@ const tableRules = { "*": ["read", "insert", "update", "delete"], t3: ["read"] }
 const refused = "not authorized";
 
 function runWithRules(plain: PlainConnection, sql: string): Expected {
-  const isRefused = /^(?:INSERT|REPLACE|UPDATE|DELETE)(?: OR \w+)?(?: INTO| FROM)? t3/.test(sql);
+  const isRefused = /^(?:INSERT|REPLACE|UPDATE|DELETE)(?: OR \w+)?(?: INTO| FROM)? "?t3/.test(sql);
   return isRefused && !hasFailed(plain.describe(sql)) ? { sql, error: refused } : plain.run(sql);
 }
 
@@ -244,7 +274,22 @@ async function shortWrites(world: World, { database, sqls, seed }: Step, rng: Rn
   for (const sql of sqls) world.compare(await post(world, rng, url, [sql]), [plain.run(sql)]);
 }
 
+/** Sends the PRAGMA alone, as an application does when it connects. It lasts, so most steps leave it out. */
+async function turnForeignKeysOn(world: World, { database }: Step, rng: Rng): Promise<void> {
+  if (rng.chance(0.8)) return;
+  const sql = "PRAGMA foreign_keys=ON";
+  const url = urlOf("/db/execute", database, rng.chance(0.3) && "queue&wait");
+  world.compareOutcome((await post(world, rng, url, [sql]))[0] ?? {}, [{ sql }]);
+  world.withForeignKeys.add(database);
+}
+
 export const rqlitePaths: Record<string, Path> = {
+  "foreign keys": { weight: 1, run: turnForeignKeysOn },
+  "quoted definition": {
+    weight: 1,
+    draw: (statements) => statements.quotedDefinition(),
+    run: request("/db/execute", false),
+  },
   execute: { weight: 12, rival: "failing", draw: mixed, run: request("/db/execute", false) },
   "execute in a transaction": { weight: 5, rival: "failing", draw: mixed, run: request("/db/execute", true) },
   request: { weight: 8, rival: "failing", draw: withTransactions, run: request("/db/request", false) },

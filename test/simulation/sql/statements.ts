@@ -13,6 +13,8 @@ const vectors = ["x'0000803f00000000'", "x'000000000000803f'", "x'0000803f000080
 const vectorIndex = "CREATE INDEX near ON e(libsql_vector_idx(v))";
 export const vectorSearch = "SELECT id FROM vector_top_k('near', '[1, 0]', 100)";
 export const countersQuery = "SELECT changes() AS changes, last_insert_rowid() AS id";
+/** No client sends a value for this placeholder. */
+export const missingValue = ":missing";
 export const schemaQuery = "SELECT type, name, tbl_name, sql FROM sqlite_schema";
 
 /** The parts of SQL that a seed uses. Seeds that do without some get deeper into the others. */
@@ -30,6 +32,12 @@ export interface Vocabulary {
   readonly leavesIdsToSqlite: boolean;
   readonly schemaChangeShare: number;
 }
+
+export const isLateCheck = (sql: string): boolean => sql.includes("AS checked");
+
+/** Returns a query that fails, often after its first row, if a table has an ID above this one. */
+const lateCheck = (table: string, id: number): string =>
+  `SELECT CASE WHEN id > ${id} THEN json('{') END AS checked FROM ${table} ORDER BY id`;
 
 type Choices = readonly [string, ...string[]];
 
@@ -86,6 +94,26 @@ export class Statements {
     const { id } = this.#names();
     const after = this.#vocabulary.hasVirtualTables ? [] : [this.write()];
     return [`REPLACE INTO log VALUES(${id}, 0), (${id + 1}, 0)`, ...after, countersQuery];
+  }
+
+  /** Returns a query that guards the writes before it. */
+  check(): string {
+    const { table, id } = this.#names();
+    return lateCheck(table, id);
+  }
+
+  /** Returns a write that refers to the row of an earlier one. */
+  reference(): string {
+    return `REPLACE INTO log VALUES(${this.#names().id}, last_insert_rowid())`;
+  }
+
+  /** Replaces a view or a trigger by one with a string in double quotes, which only rqlite's routes accept. */
+  quotedDefinition(): string[] {
+    const { table, view, id } = this.#names();
+    if (!this.#vocabulary.hasTriggers || this.#rng.chance(0.5))
+      return [`DROP VIEW IF EXISTS ${view}`, `CREATE VIEW ${view} AS SELECT id, "text" AS a FROM ${table}`];
+    const body = `REPLACE INTO log VALUES(${id}, "text")`;
+    return ["DROP TRIGGER IF EXISTS g1", `CREATE TRIGGER g1 AFTER UPDATE ON ${table} BEGIN ${body}; END`];
   }
 
   /** Writes more than a page cache holds, so that pages are spilled before the commit. */
@@ -167,6 +195,13 @@ export class Statements {
         // These fail at their second row, with errors for which SQLite may keep no statement journal.
         `${insert} VALUES${row()}, (${id}, abs(-9223372036854775807 - 1))`,
         `${insert} VALUES${row()}, ('x', 1)`,
+        `UPDATE ${table} SET ${column} = ${missingValue}`,
+      ]),
+      rng.pick([
+        `DELETE FROM ${table} WHERE b LIKE 'P'`,
+        // As ORMs write them. The column may have been renamed or dropped.
+        `DELETE FROM "${table}" WHERE "${column}" IS NOT NULL AND id > ${id}`,
+        `UPDATE "${table}" SET "${column}" = "${otherColumn}" WHERE id = ${id}`,
       ]),
     ]);
     return rng.chance(0.1) ? `${sql} RETURNING *` : sql;
@@ -183,6 +218,7 @@ export class Statements {
       `SELECT * FROM ${table} WHERE id = ${id}`,
       `SELECT count(*) AS n FROM ${view}`,
       `SELECT id FROM ${table} WHERE b LIKE 'P'`,
+      `SELECT "${column}" AS x FROM "${this.#rng.pick([table, view])}"`,
       `SELECT id FROM ${table} WHERE ${column} = ${value}`,
       `SELECT count(*) AS n FROM ${table} AS x JOIN ${source} AS y USING (id)`,
     ]);
@@ -190,15 +226,17 @@ export class Statements {
 
   read(): string {
     if (this.#rng.chance(0.75)) return this.query();
-    const { table, view, column } = this.#names();
+    const { table, view, column, id } = this.#names();
     const condition = this.#vocabulary.dropsStatistics ? "id = 1" : "a = 1 AND c = 'p'";
     return this.#rng.pick([
       schemaQuery,
+      `SELECT name FROM sqlite_schema WHERE type = "view"`,
       "PRAGMA user_version",
       "PRAGMA integrity_check",
       `PRAGMA table_xinfo(${this.#rng.pick([table, view])})`,
       `SELECT name FROM pragma_index_list('${table}')`,
       `SELECT * FROM ${table} WHERE 0`,
+      lateCheck(table, id),
       ...(this.#vocabulary.hasStatistics ? [`EXPLAIN QUERY PLAN SELECT * FROM ${table} WHERE ${condition}`] : []),
       `EXPLAIN QUERY PLAN UPDATE ${table} SET ${column} = 1 WHERE id = 1`,
     ]);

@@ -54,6 +54,12 @@ export const several = (rng: Rng, countMax: number, draw: () => string | string[
 /** Draws statements that neither begin nor end a transaction. */
 export const mixed = (statements: Statements, rng: Rng): string[] => several(rng, 6, () => statements.any());
 
+/** Like `mixed`, with the statements by which an application links and checks its writes. */
+export const application = (statements: Statements, rng: Rng): string[] =>
+  mixed(statements, rng).flatMap((sql) =>
+    rng.chance(0.2) ? [sql, rng.pick([statements.reference(), statements.check()])] : sql,
+  );
+
 /** Draws the statements inside a transaction. */
 export function withSavepoints(statements: Statements, rng: Rng): string[] {
   if (rng.chance(0.005)) return statements.large();

@@ -4,7 +4,7 @@ import { type Answer, differingPart, type Expected, hasFailed, shownBeside } fro
 import type { Cluster } from "./cluster.ts";
 import { maskFor } from "./differences.ts";
 import type { LibsqlStream } from "./libsql-stream.ts";
-import { PlainConnection, putFile } from "./plain-sqlite.ts";
+import { PlainConnection, putFile, type Rules } from "./plain-sqlite.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { defaultDatabase, type Feature, namedDatabases } from "./step.ts";
 
@@ -12,6 +12,7 @@ import { defaultDatabase, type Feature, namedDatabases } from "./step.ts";
 interface Backup {
   readonly bytes: Uint8Array;
   readonly plainFiles: ReadonlyMap<string, Uint8Array>;
+  readonly withForeignKeys: ReadonlySet<string>;
 }
 
 /** Returns the URL of a route in a database. */
@@ -19,6 +20,15 @@ export function urlOf(route: string, database: string, ...parameters: readonly (
   const all = [...parameters, database !== defaultDatabase && `db=${database}`].filter(Boolean);
   return all.length === 0 ? route : `${route}?${all.join("&")}`;
 }
+
+const rulesByProtocol = {
+  rqlite: {},
+  strict: { foreignKeys: true, names: true, childRows: true },
+  libSQL: { foreignKeys: true, names: true },
+  library: { foreignKeys: true, names: true, rowId: true },
+  "/outbox": { foreignKeys: true, names: true, childRows: true, rowId: true },
+} as const satisfies Record<string, Rules>;
+export type Protocol = keyof typeof rulesByProtocol;
 
 /** Both sides of a comparison, and what clients keep from one step to the next. The maps' keys are databases. */
 export class World {
@@ -33,6 +43,8 @@ export class World {
   readonly replaced = new Set<string>();
   /** What the live queries' client has received. */
   readonly watchers = new Map<string, Uint8Array[]>();
+  /** The databases that have had a standalone `PRAGMA foreign_keys=ON` on rqlite's routes. */
+  readonly withForeignKeys = new Set<string>();
   /** The secrets of tokens, by name. */
   readonly tokens = new Map<string, string>();
   /** Number of statements whose outcomes were compared. */
@@ -64,14 +76,21 @@ export class World {
   }
 
   /** Opens plain SQLite's database with the settings that quolite gives to clients of this protocol. */
-  plain(database: string, protocol: "rqlite" | "libSQL"): PlainConnection {
-    return new PlainConnection(database, protocol === "libSQL" || this.has("foreign keys"));
+  plain(database: string, protocol: Protocol): PlainConnection {
+    const foreignKeys = this.withForeignKeys.has(database) || this.has("foreign keys");
+    return new PlainConnection(database, { foreignKeys, ...rulesByProtocol[protocol] });
   }
 
   /** Replaces plain SQLite's database, as a load or a copy has replaced quolite's. */
   replace(database: string, file: Uint8Array | undefined): void {
     putFile(database, file);
     this.replaced.add(database);
+  }
+
+  /** A named database takes this setting along into its copies, and into a backup of all databases. */
+  setForeignKeys(database: string, isOn: boolean): void {
+    if (isOn) this.withForeignKeys.add(database);
+    else this.withForeignKeys.delete(database);
   }
 
   compare(ours: readonly Answer[], expected: readonly Expected[], subject = "quolite"): void {
