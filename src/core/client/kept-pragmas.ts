@@ -43,6 +43,12 @@ export class KeptPragmas {
     return isUnaffected ? null : encodeBaton({ ...newStream, settings });
   }
 
+  /** Returns the baton for several statements. Unlike on a driver's stream, even a read fails if `last_insert_rowid()` has no row. */
+  callBatonOf(database?: string): string {
+    const counters = { ...newStream.counters, rowIdFailsIn: "statements" } as const;
+    return encodeBaton({ ...newStream, counters, settings: this.of(database) });
+  }
+
   /** Follows a database that was renamed, or dropped if `newName` is missing. */
   move(name: string, newName?: string): void {
     const values = this.#values.get(name);

@@ -1,7 +1,7 @@
 /** `quolite/drizzle`: Drizzle's libSQL driver, with a `Database` in place of the libSQL client. */
 
 import { construct } from "drizzle-orm/libsql/driver-core";
-import { isArrayBuffer, isBytes, isDate } from "../../base/mod.ts";
+import { isArrayBuffer, isBytes, isDate, protocolTexts } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import {
   checkedMode,
@@ -68,7 +68,8 @@ async function migrate(connection: Connection, statements: readonly Statement[])
   const pragma = (rest: string) => connection.run(encodeExecution(`PRAGMA foreign_keys${rest}`, [], true));
   const [[before] = []] = (await pragma("")).rows;
   await pragma(" = 0");
-  return batch(connection, statements).finally(() => pragma(` = ${before === undefined ? 1 : decodeValue(before)}`));
+  const marked = statements.map(({ sql, args }) => ({ sql: protocolTexts.migrationMark + sql, args }));
+  return batch(connection, marked).finally(() => pragma(` = ${before === undefined ? 1 : decodeValue(before)}`));
 }
 
 /** A date in Drizzle's `sql` tag has no column type to convert it, so store its milliseconds, as libSQL's client does. */

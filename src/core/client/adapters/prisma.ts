@@ -1,5 +1,5 @@
 /** `quolite/prisma`: a driver adapter for Prisma. */
-import { isDate } from "../../base/mod.ts";
+import { isDate, protocolTexts } from "../../base/mod.ts";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import {
   type Database,
@@ -155,7 +155,8 @@ export function adapter(
   const run = (request: StreamRequest): Promise<HranaResult> => pool.use((connection) => connection.run(request));
   const connection = {
     ...queryable(run, timestampFormat),
-    executeScript: async (script: string) => void (await run(encodeScript(script)).catch(rethrow)),
+    executeScript: async (script: string) =>
+      void (await run(encodeScript(protocolTexts.migrationMark + script)).catch(rethrow)),
     startTransaction: (level = "") =>
       startTransaction(pool, { mode: (hasExtension && modesByLevel[level]) || pool.mode }, timestampFormat),
     dispose: () => pool.close(),
@@ -315,6 +316,7 @@ function kindOfSqlError(message: string): NonNullable<ReturnType<typeof kindOf>>
     return { kind: "ForeignKeyConstraintViolation", constraint: { foreignKey: {} } };
   const [, table] = /^no such table: (.+)/.exec(message) ?? [];
   if (table !== undefined) return { kind: "TableDoesNotExist", table };
-  const [, column] = /(?:^no such column:| has no column named) (.+)/.exec(message) ?? [];
+  const [, column] =
+    /^no such column: "(.*)" - /.exec(message) ?? /(?:^no such column:| has no column named) (.+)/.exec(message) ?? [];
   return column === undefined ? { kind: "sqlite", extendedCode: 1, message } : { kind: "ColumnNotFound", column };
 }
