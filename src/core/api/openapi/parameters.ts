@@ -37,7 +37,9 @@ export const parameters = {
   "tx.required": needed(tx),
   "seq.required": needed(seq),
   mode: query(choice("deferred", "immediate", "concurrent", "parallel", "readonly"), "`deferred` by default."),
-  strict: flag("Enforces foreign keys, and never takes an unknown name in double quotes for a string."),
+  strict: flag(
+    "Enforces foreign keys, refuses a DROP TABLE that would delete or change child rows, and never takes an unknown name in double quotes for a string.",
+  ),
   queue: flag("Acknowledges at once, and writes a moment later. A crash can lose the write."),
   wait: flag("Responds only when the queued write, or the change of the leader, is done."),
   noleader: flag("Goes on without a leader: uses only this node's state."),
