@@ -457,10 +457,22 @@ export class OutboxRun {
     const successor = await this.#createTenant(name);
     this.#fleet.network.heal();
     await this.#audit();
-    for (const till of this.#tills) if (till.only === dropped) await this.#switchTo(till, successor);
+    const orphans = this.#tills.filter(({ only }) => only === dropped);
+    for (const till of orphans) {
+      await this.#switchTo(till, successor);
+      // It refuses to serve another database for as long as it has the data of the former one.
+      till.only = dropped;
+    }
     await this.#giveUpHeld();
     for (const till of this.#tills) await till.resendAll();
     await this.#abandonHeld();
+    for (const till of orphans) {
+      till.node.kill();
+      till.node.wipe();
+      await this.#giveToken(till, successor);
+      till.node.start();
+    }
+    await this.#audit();
   }
 
   /**
