@@ -27,7 +27,8 @@ const columns = "(id integer PRIMARY KEY, name text NOT NULL UNIQUE, photo blob,
 const steps = [
   `CREATE TABLE users ${columns}`,
   "CREATE TABLE posts (id integer PRIMARY KEY, name text, author integer REFERENCES users ON DELETE CASCADE)",
-  "INSERT INTO users(name) VALUES('zoe')",
+  // A migration may have a string in double quotes.
+  'INSERT INTO users(name) VALUES("zoe")',
   "INSERT INTO posts VALUES(7, 'first', 1)",
   // The post must outlive this copy of its author's table.
   ...[`CREATE TABLE copy ${columns}`, "INSERT INTO copy SELECT * FROM users", "DROP TABLE users"],
@@ -48,6 +49,8 @@ await checkFailovers((db) => (work) => drizzle(db).transaction((tx) => work(runO
 await withEach(async (db) => {
   const orm = drizzle(db, { schema });
   for (const _ of [1, 2]) await migrate(orm, { migrationsFolder: "migrations" });
+  const renamed = sqliteTable("users", { email: text("email") });
+  await assert.rejects(orm.select().from(renamed), (error) => /no such column: "email"/.test(`${Object(error).cause}`));
   const fiona = { id: 2, name: "fiona", photo: Buffer.from([0, 255]), born: new Date(86_400_000) };
   assert.deepEqual(await orm.insert(users).values(fiona).returning(), [fiona]);
   const joined = await orm.select().from(posts).innerJoin(users, eq(users.id, posts.author));

@@ -74,12 +74,18 @@ await withEach(async (db, isRemote) => {
     const all = disableTransactions ? [off, "BEGIN", ...steps.slice(0, -1), "COMMIT", steps.at(-1)] : rebuild;
     const up = async (on) => {
       for (const step of all) await runOn(on)(step);
+      assert.deepEqual(await runOn(on)('SELECT "text" AS value'), [{ value: "text" }]);
     };
     Object.assign(migrations, { [`rebuild ${disableTransactions}`]: { up } });
     const provider = { getMigrations: async () => migrations };
     const { error, results } = await new Migrator({ db: orm, provider, disableTransactions }).migrateToLatest();
     assert.deepEqual([error, results?.length], [undefined, 1]);
   }
+  // Only a migration may have a string in double quotes.
+  await assert.rejects(
+    runOn(orm)('DELETE FROM "users" WHERE "deleted_at" IS NOT NULL'),
+    /no such column: "deleted_at"/,
+  );
 
   const addAndAsk = (name) =>
     orm.connection().execute(async (own) => {
