@@ -45,7 +45,7 @@ const writes: readonly HttpCase[] = [
   post("/db/execute?queue", ["INSERT INTO log(line) VALUES('queued')"]),
   post("/db/execute?queue&wait&noleader&timeout=60s", ["INSERT INTO log(line) VALUES('awaited')"]),
   post("/db/execute?redirect&retries=2", ["SELECT 1", "", "-- a comment"]),
-  post("/db/execute", [["INSERT INTO log(line) VALUES(?)"], ["INSERT INTO log(line) VALUES(?)", true, "surplus"]]),
+  post("/db/execute", [["DELETE FROM log WHERE id = ?"], ["DELETE FROM log WHERE id = ?", false, "surplus"]]),
   post("/db/execute", [["INSERT INTO log(line) VALUES(:line)", { lien: 1 }]]),
   post("/db/execute", ["CREATE TEMP TABLE scratch(x)", "INSERT INTO scratch VALUES(1)", "DROP TABLE scratch"]),
   post("/db/execute", [
@@ -63,6 +63,7 @@ const writes: readonly HttpCase[] = [
   post("/db/request", ["INSERT INTO log(line) VALUES('mixed')", "SELECT last_insert_rowid(), changes()", "SELEC"]),
   post("/db/request?transaction&associative&timings", ["UPDATE log SET level = 1 WHERE id = 1", "SELECT * FROM log"]),
   post("/db/request?level=none&qualify_columns", ["SELECT id FROM log LIMIT 1"]),
+  post("/db/request?strict", ['SELECT "id" FROM log LIMIT 1']),
 ];
 
 const reads: readonly HttpCase[] = [

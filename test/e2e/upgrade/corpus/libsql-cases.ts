@@ -68,7 +68,7 @@ const routeCases: readonly HttpCase[] = [
     { q: "SELECT * FROM item WHERE name = :name", params: { name: "tea" } },
   ),
   statementsInShop("INSERT INTO item(name) VALUES('milk')", "SELECT * FROM missing", "SELECT 1"),
-  statementsInShop("INSERT INTO item(name) VALUES('salt')", "SELEC"),
+  statementsInShop("DELETE FROM item WHERE name = 'salt'", "SELEC"),
   statementsInShop("BEGIN", "DELETE FROM item WHERE name = 'milk'", "COMMIT"),
   statementsInShop("BEGIN", "DELETE FROM item"),
   post("/v1/namespaces/shop/fork/twin"),
