@@ -50,7 +50,11 @@ describe("requests that need the leader", () => {
     expect(answer.results[1].rows).toEqual([{ id: 3, name: "sinéad" }]);
     expect(answer.raft_index).toBeGreaterThan(0);
     expect(rich.text).toContain("\n    ");
-    const cut = await ask(follower, "/db/query?exact&rows_max=1&value_max=2", postOf(["SELECT 1.0, name FROM foo"]));
+    const cut = await ask(
+      follower,
+      "/db/query?level=weak&exact&rows_max=1&value_max=2",
+      postOf(["SELECT 1.0, name FROM foo"]),
+    );
     expect(cut.servedBy).toBe(leader.raftAddress);
     expect(cut.text).toContain('"values":[[1.0,{"text":"fi","bytes":5}]],"more":true}');
     // An SQL error is a normal response.
@@ -60,7 +64,7 @@ describe("requests that need the leader", () => {
       leader.raftAddress,
     ]);
     // Text that is not UTF-8 can be forwarded, unlike in rqlite.
-    expect((await query(follower, "SELECT CAST(x'ff' AS TEXT)")).status).toBe(200);
+    expect((await query(follower, "SELECT CAST(x'ff' AS TEXT)", "?level=weak")).status).toBe(200);
   });
 
   test("with ?redirect, a follower responds with 301 and the leader's URL instead of forwarding", async () => {
@@ -72,6 +76,7 @@ describe("requests that need the leader", () => {
     expect([status, text, location]).toEqual([301, "", `http://${leader.httpAddress}/db/execute?redirect&timings`]);
     expect(await numberOf(leader, count)).toBe(before);
     expect((await query(follower, count, "?redirect&level=strong")).status).toBe(301);
+    expect((await query(follower, count, "?redirect")).status).toBe(301);
     // A read that needs no leader is served locally.
     expect((await query(follower, count, "?redirect&level=none")).servedBy).toBe(follower.httpAddress);
     expect((await ask(follower, "/db/backup?redirect")).location).toBe(
