@@ -684,6 +684,10 @@ class Run {
   }
 
   async #setUp(client: Client): Promise<boolean> {
+    if (this.#options.sendsForeignKeysPragma) {
+      const { outcome } = await client.statements("execute", [["PRAGMA foreign_keys=ON"]]);
+      if (outcome !== "done") return false;
+    }
     const calledAt = this.#context.tick();
     const sql = this.#workloads.flatMap((workload) => workload.setup(0));
     const reply = await client.statements(
