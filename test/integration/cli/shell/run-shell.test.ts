@@ -401,7 +401,7 @@ test("in the shell, a user with only the query permission can read, and one with
   });
 });
 
-test("a script in a named database stores the last_insert_rowid() of its earlier requests, or is warned", async () => {
+test("a script in a named database stores the last_insert_rowid() of its earlier requests, or fails", async () => {
   await (await db.databases.create("seeded")).exec("CREATE TABLE parent(a); CREATE TABLE child(parent)");
   const parent = (id: string) => `INSERT INTO parent(rowid) VALUES(${id})`;
   const child = "INSERT INTO child VALUES(LAST_INSERT_ROWID( ))";
@@ -417,11 +417,11 @@ test("a script in a named database stores the last_insert_rowid() of its earlier
   const { error } = await run([
     "-d",
     "seeded",
+    "UPDATE parent SET a = changes()",
     `${parent("30")} RETURNING 1`,
     child,
-    "UPDATE parent SET a = changes()",
   ]);
-  expect(error.match(/Warning: \w+/g)).toEqual(["Warning: last_insert_rowid", "Warning: changes"]);
+  expect(error).toMatch(/Warning: changes.*last_insert_rowid\(\) has no row/s);
 });
 
 test("ATTACH in the shell lasts for one transaction, and the shell explains this when it is used outside one", async () => {
