@@ -26,7 +26,7 @@ export interface NodeOptions {
   readonly httpRequestTimeout?: string | undefined;
   /** `-http-idle-timeout`: Timeout for idle connections; 0 = no limit. */
   readonly httpIdleTimeout?: string | undefined;
-  /** `-fk`: Enforce foreign key constraints. Must be the same on all nodes. */
+  /** `-fk`: Enforce foreign keys on rqlite's routes. The cluster changes this once all voters have -fk, or -fk=false. */
   readonly fk?: boolean | undefined;
   /** `-sql-length-max`: Maximum length of an SQL statement. */
   readonly sqlLengthMax?: number | undefined;
