@@ -9,13 +9,7 @@ import type { BaseShape } from "../pages/mod.ts";
 import type { DirPorts, InlineRequest, RunCounts, SqliteData, StatementSettings } from "../work/mod.ts";
 import { DeadlineExceeded, inline, inlineRead, RefusedStatements, RunCounter, StatementDeadline } from "../work/mod.ts";
 import { SessionWorker } from "./session-worker.ts";
-import {
-  optionsIn,
-  ReaderView,
-  type SnapshotConnection,
-  SnapshotConnections,
-  showDatabase,
-} from "./snapshot-connections.ts";
+import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 export interface InlineReaderOptions extends StatementSettings {
   /** The statement counters that this reader increments. */
@@ -131,7 +125,7 @@ export class InlineReader extends ReaderView {
       const shown = snapshot && showDatabase(snapshot, options);
       if (shown === null) return move("thread");
       this.#limit.begin(clock.monotonicMs() + inlineRead.limitMs, this.#unstopped);
-      const run = shown.runner.startRead(endpoint, parsed.value, optionsIn(shown, options), this.#limit);
+      const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
       if (!("to" in run)) {
         const first = run.next(inlineRead.resultBytesMax);
         const { faults } = run.tally;

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
-import type { DatabaseChoice, StatementOptions } from "../../sql/results/mod.ts";
+import type { DatabaseChoice } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { DatabaseRows, NamedConnection, SchemaCache, type ShownDatabase, UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, type SnapshotPages } from "../files/mod.ts";
@@ -15,10 +15,6 @@ export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages>
   /** The pool's generation when the connection was opened. Connections of earlier generations are not reused. */
   readonly generation: number;
 }
-
-/** Adds a named database's own setting to a read's options, so that `PRAGMA foreign_keys` reports it. */
-export const optionsIn = ({ hasForeignKeys }: ShownDatabase, options: StatementOptions): StatementOptions =>
-  hasForeignKeys === true ? { ...options, hasForeignKeys } : options;
 
 /**
  * Selects a request's database, or returns null if it does not exist. A named database keeps the snapshot pinned until
