@@ -146,6 +146,30 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     expect(await sql("SELECT id FROM track")).toEqual([[2], [3], [4]]);
   });
 
+  test("deleting a parent in the data grid cascades, and Undo restores its children too", async () => {
+    await sql(
+      "CREATE TABLE homes (id INTEGER PRIMARY KEY, name)",
+      "CREATE TABLE cats (home REFERENCES homes ON DELETE CASCADE)",
+      "INSERT INTO homes VALUES (1, 'barn'), (2, 'loft'); INSERT INTO cats VALUES (1)",
+    );
+    const tab = await open(at("data/homes"));
+    await tab.cell(1, 1).click();
+    await tab.press("Shift+ArrowDown");
+    await tab.button("Delete 2 rows…").click();
+    await tab.button("Delete 2 rows").click();
+    await tab.shows(".notice", "Deleted 2 rows");
+    expect(await sql("SELECT * FROM cats")).toEqual([]);
+
+    await tab.link("Changes").click();
+    await tab
+      .button(/^Undo…/)
+      .first()
+      .click();
+    await tab.button("Undo 3 changes").click();
+    await tab.shows(".notice", "Undid 3 changes");
+    expect(await sql("SELECT name FROM cats JOIN homes ON id = home")).toEqual([["barn"]]);
+  });
+
   test("a grid edit fails instead of changing the wrong row after VACUUM renumbers the rowids", async () => {
     await sql(
       "CREATE TABLE visit (who, note, raw DEFAULT (CAST(x'ff' AS TEXT)))",
