@@ -258,16 +258,17 @@ describe.each([
     `CREATE TABLE x(${columns}); INSERT INTO x(rowid) VALUES(1); ${onInsert("INSERT INTO x(t, v) VALUES(new.id, new.v)")}`;
 
   test.each([
-    ["last_insert_rowid()", shops, [touch("'invoice ' || last_insert_rowid()")]],
+    ["last_insert_rowid()", shops, [touch("'invoice ' || last_insert_rowid()")], [touch("'invoice 99'")]],
     [
       "a string that only begins with a timestamp",
       `${shops}; ${onInsert(touch("'2026-01-01 10:00 order ' || new.id"))}`,
       [],
+      [],
     ],
   ])(
     "a parallel insert with an older row ID conflicts instead of overwriting a newer value derived from %s",
-    async (_, schema, more) => {
-      expect(await overtaken(schema, [draft, ...more], [final, ...more])).toBe(false);
+    async (_, schema, own, other) => {
+      expect(await overtaken(schema, [draft, ...own], [final, ...other])).toBe(false);
     },
   );
 
