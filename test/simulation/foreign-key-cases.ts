@@ -148,6 +148,13 @@ const cases: Cases = {
     },
   ),
 
+  "a token with table rules can't turn foreign keys on for others": withVoters([], async (fleet) => {
+    const secret = await fleet.createToken("clerk", { perms: ["execute"], tables: { child: ["insert"] } });
+    const headers = { authorization: `Bearer ${secret}` };
+    await fleet.fetch(followerOf(fleet), "/db/execute", ["PRAGMA foreign_keys=ON"], { headers });
+    assert.equal(await refusesOrphan(fleet, fleet.leader), false);
+  }),
+
   "a strict request stays strict through a follower, a guest and the queue": withVoters([], async (fleet) => {
     const [guest] = fleet.guests;
     guest.disk.put(tokenFile, Buffer.from(await fleet.createToken(guest.name)));

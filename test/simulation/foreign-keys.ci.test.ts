@@ -8,5 +8,5 @@ test("a cluster passes the cases of foreign-key-cases.ts", { timeout: 300_000 },
   const program = await buildSimulator(null, "test/simulation/foreign-key-cases.ts");
   const verdicts = readVerdicts((await promisify(execFile)(process.execPath, [program])).stdout);
   for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
-  expect(verdicts).toHaveLength(6);
+  expect(verdicts).toHaveLength(7);
 });

@@ -210,7 +210,7 @@ export class TableWriter {
   async #commit({ table, creation }: Target, report: string, addRows: AddRows): Promise<void> {
     let failure = await this.#requests.commit(report);
     if (failure?.message.endsWith(missingParent) && this.#references.takesAnyOrder)
-      failure = await this.#commitInAnyOrder(table, report, addRows, failure);
+      failure = await this.#commitInAnyOrder(table, report, addRows);
     if (failure === null) return;
     while (failure.span !== null && failure.span[0] < failure.span[1] && isAboutRow(failure)) {
       const suspects: Span = failure.span;
@@ -229,18 +229,12 @@ export class TableWriter {
 
   /**
    * Stores the rows without foreign keys, and then checks that the table has no more orphans than before. Deferring the keys instead would
-   * scan the table for each row. Returns the `first` failure if the user may not do this.
+   * scan the table for each row.
    */
-  async #commitInAnyOrder(
-    table: string,
-    report: string,
-    addRows: AddRows,
-    first: RefusedStatement,
-  ): Promise<RefusedStatement | null> {
+  async #commitInAnyOrder(table: string, report: string, addRows: AddRows): Promise<RefusedStatement | null> {
     const requests = this.#requests;
     const orphans = `pragma_foreign_key_check(${literal(table)})`;
-    const [[before] = []] = await requests.read(`SELECT CAST(count(*) AS TEXT) FROM ${orphans}`).catch(() => []);
-    if (before === undefined) return first;
+    const [[before = "0"] = []] = await requests.read(`SELECT CAST(count(*) AS TEXT) FROM ${orphans}`);
     requests.add("PRAGMA foreign_keys=OFF");
     await addRows(null);
     // The overflow of the smallest integer is an error, which undoes the transaction.
