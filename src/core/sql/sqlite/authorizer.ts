@@ -114,7 +114,7 @@ export class Authorizer {
     const facts = this.#facts;
     if (facts !== null)
       facts.searchesRows ||= action === Action.select || action === Action.update || action === Action.delete;
-    if (facts !== null && action === Action.insert) facts.insertsRows = true;
+    if (facts !== null && action === Action.insert && trigger === 0) facts.insertsRows = true;
     if (facts !== null && isChange(action) && this.#owner.attached.size > 0)
       facts.writtenAlias ??= heap.stringOrNull(database);
     this.#owner.schemaFilter.note(facts, action, first, database);

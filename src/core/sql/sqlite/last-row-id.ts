@@ -65,9 +65,13 @@ export class LastRowId {
     this.#heap.exports.sqlite3_set_last_insert_rowid(this.#database, id);
   }
 
-  /** After an INSERT that has added no row, as with OR IGNORE, a read of 0 is a correct answer. */
-  insertEnded(): void {
-    if (this.#field === placeholders.statements) this.restore({ lastInsertRowid: 0n, rowIdFailsIn: "writes" });
+  /**
+   * Call after an INSERT. If it has changed nothing, as with OR IGNORE, 0 is the answer that the client has asked for. If it has changed
+   * a row without recording its ID, as an upsert may, only a read gets 0.
+   */
+  insertEnded(changes: number): void {
+    if (this.failsIn !== undefined)
+      this.restore({ lastInsertRowid: 0n, rowIdFailsIn: changes === 0 ? undefined : "writes" });
   }
 
   /** Returns the function's result, or null if it must fail. */

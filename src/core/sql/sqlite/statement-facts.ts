@@ -17,7 +17,7 @@ export class StatementFacts {
   setsPragma = false;
   /** True if it selects, updates or deletes, also in a trigger. No other statement can depend on the order of rows. */
   searchesRows = false;
-  /** True if it inserts, also in a trigger. */
+  /** True if it inserts, other than by a trigger. */
   insertsRows = false;
   checksIntegrity = false;
   callsChanges = false;

@@ -19,7 +19,8 @@ describe("last_insert_rowid() in a named database", () => {
     [[addItem]],
     [["SELECT last_insert_rowid()"]],
     [["UPDATE t SET v = v", "SELECT last_insert_rowid()"]],
-    [[ignored, addItem]],
+    [["INSERT INTO t(v) VALUES('taken') ON CONFLICT DO UPDATE SET v = 'other'", addItem]],
+    [["DELETE FROM t WHERE 0", addItem]],
     [["INSERT INTO keyed VALUES(1)", addItem]],
     [["DELETE FROM t"]],
     [["INSERT INTO items SELECT nullif(last_insert_rowid(), 0) IS last_insert_rowid()"]],
@@ -38,9 +39,10 @@ describe("last_insert_rowid() in a named database", () => {
     [["INSERT INTO t(v) VALUES('new')", ignored, addItem], "[8]"],
     [["INSERT INTO t(v) VALUES('logged')"], "[8]"],
     [[ignored, "SELECT changes(), last_insert_rowid()"], "[]"],
-    [[ignored, "INSERT INTO items SELECT last_insert_rowid() WHERE changes() > 0"], "[]"],
+    [[ignored, addItem], "[0]"],
+    [["INSERT INTO t(v) VALUES('taken') ON CONFLICT DO UPDATE SET v = 'other'", "SELECT last_insert_rowid()"], "[]"],
     [[ignored, "INSERT INTO items VALUES(iif(changes(), last_insert_rowid(), 7))"], "[7]"],
-    [[ignored, "INSERT INTO items VALUES(coalesce(NULLIF(last_insert_rowid( ), 0), 7))"], "[7]"],
+    [["INSERT INTO items VALUES(coalesce(NULLIF(last_insert_rowid( ), 0), 7))"], "[7]"],
   ])("works in %j", (statements, stored) => {
     const made = database(`CREATE TRIGGER logs AFTER INSERT ON t WHEN new.v = 'logged' BEGIN ${addItem}; END`);
     expect(made.request(statements, named)).not.toContain("error");
