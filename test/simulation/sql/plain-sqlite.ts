@@ -36,6 +36,8 @@ export interface Rules {
 export class PlainConnection implements Disposable {
   readonly db: Database;
   readonly #rules: Rules;
+  /** After an INSERT that has changed nothing, `last_insert_rowid()` may return 0. */
+  #hasSkippedInsert = false;
 
   constructor(file: string, rules: Rules = {}) {
     this.#rules = rules;
@@ -50,6 +52,7 @@ export class PlainConnection implements Disposable {
   /** Begins another call of the library. */
   forgetRowId(): void {
     capi.sqlite3_set_last_insert_rowid(this.db, 0n);
+    this.#hasSkippedInsert = false;
   }
 
   get inTransaction(): boolean {
@@ -143,7 +146,7 @@ export class PlainConnection implements Disposable {
 
   #lastRowId(): bigint {
     const id = capi.sqlite3_last_insert_rowid(this.db);
-    if (id === 0n) throw new sqlite.SQLite3Error(lacksInsert);
+    if (id === 0n && !this.#hasSkippedInsert) throw new sqlite.SQLite3Error(lacksInsert);
     return id;
   }
 
@@ -190,7 +193,9 @@ export class PlainConnection implements Disposable {
       const columns = statement.columnCount === 0 ? [] : statement.getColumnNames();
       if (!/^(?:INSERT|REPLACE|UPDATE|DELETE)/.test(sql)) return { columns, rows };
       const id = capi.sqlite3_last_insert_rowid(this.db);
-      const hasInserted = id !== idBefore && /^(?:INSERT|REPLACE)/.test(sql);
+      const isInsert = /^(?:INSERT|REPLACE)/.test(sql);
+      const hasInserted = isInsert && id !== idBefore;
+      this.#hasSkippedInsert ||= isInsert && this.db.changes() === 0;
       return { columns, rows, changes: this.db.changes(), lastId: hasInserted ? Number(id) : undefined };
     } finally {
       statement.finalize();
