@@ -114,9 +114,31 @@ test("the PRAGMAs of the library, of strict requests and of longer requests don'
     await db.database(name).exec(pragma);
     await send("execute?strict", pragma);
     await send("execute", pragma, "SELECT 1");
+    for (const route of ["execute", "request", "execute?queue&wait"])
+      await send(route, `${pragma}; BEGIN; DELETE FROM notes; COMMIT;`);
     expect(await areOn()).toBe(!value);
     await send("execute", pragma);
   }
+});
+
+test.each([
+  ["request", ["PRAGMA foreign_keys=VALUE", "PRAGMA foreign_keys"]],
+  ["execute", ["PRAGMA busy_timeout=5; PRAGMA foreign_keys=VALUE;"]],
+  ["execute?queue", [...Array<string>(12).fill("PRAGMA busy_timeout=5"), "PRAGMA foreign_keys=VALUE"]],
+])("the setting lasts if %s has other PRAGMAs too", async (route, sqls) => {
+  const { send, areOn } = await family();
+  for (const value of [true, false]) {
+    await send(route, ...sqls.map((sql) => sql.replace("VALUE", `${value}`)));
+    expect(await areOn()).toBe(value);
+  }
+});
+
+test("a DROP TABLE keeps the child rows if an earlier script has begun with an OFF", async () => {
+  const { send, notes } = await family();
+  await send("execute", "PRAGMA foreign_keys=ON");
+  await send("execute", "PRAGMA foreign_keys=OFF; CREATE TABLE copy AS SELECT * FROM users");
+  expect(await send("execute", "DROP TABLE users")).not.toContain('"error"');
+  expect(await notes()).toEqual([1]);
 });
 
 test("a rebuild keeps the child rows although another application turns foreign keys on in its middle", async () => {

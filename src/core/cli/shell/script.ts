@@ -176,7 +176,9 @@ export class Script {
   /** Sends statements as a list, and prints each result. Returns the same as `#print`. */
   #run(statements: readonly string[], options: RunOptions = {}): Promise<boolean | null> {
     const session = this.#session;
-    const { settings } = this;
+    // In a request with nothing but PRAGMAs, the shell's `foreign_keys` would last for other clients too.
+    const needsFiller = this.#settings.has("foreign_keys") && /^pragma\b/.test(codeOf(statements[0] ?? ""));
+    const settings = needsFiller ? [...this.settings, "SELECT 1"] : this.settings;
     const endpoint = session.settings.forcewrites ? "execute" : "request";
     return this.#print(statements, async (sent) =>
       (await session.run(endpoint, [...settings, ...sent], options)).slice(settings.length),

@@ -77,9 +77,12 @@ const withOptions = (work: NodeWork, added: Partial<StatementOptions>): NodeWork
 const followsSetting = ({ endpoint, format, requestOptions }: NodeWork): boolean =>
   format !== null && (endpoint === "execute" || !isHrana(format)) && requestOptions.options.isStrict !== true;
 
-/** A token with table rules must not change what the statements of other users do. */
-const changesSetting = (work: NodeWork): boolean =>
-  followsSetting(work) && !isHrana(work.format) && work.requestOptions.options.tableRules === undefined;
+/** The PRAGMA at the top of a dump or a script is not standalone, and a token with table rules must not change what other users' statements do. */
+const changesSetting = (work: NodeWork, { isOnlyPragmas }: RequestSummary): boolean =>
+  isOnlyPragmas &&
+  followsSetting(work) &&
+  !isHrana(work.format) &&
+  work.requestOptions.options.tableRules === undefined;
 
 /**
  * Whether a follower must forward a request that it could answer, because only the leader keeps a standalone `PRAGMA foreign_keys`.
@@ -128,8 +131,8 @@ function migrationOf(untilMs: number, state = ":*:"): Migration {
  * it does in rqlite (`ForeignKeySetting`).
  *
  * Migration tools send `PRAGMA foreign_keys=OFF` this way, then copy, drop and rename a table in later requests. Where foreign keys
- * stay on, that PRAGMA applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The leader commits it to
- * the cluster settings before it replies, so that it survives restarts and elections.
+ * stay on, that PRAGMA applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The
+ * leader commits it to the cluster settings before it replies, so that it survives restarts and elections.
  */
 export class StandalonePragmas {
   readonly #host: Pick<RequestContext, "cluster">;
@@ -160,10 +163,10 @@ export class StandalonePragmas {
   }
 
   /** Logs the PRAGMAs of a request that have no effect. */
-  warn(work: NodeWork, { pragmas, isOnlyPragmas }: RequestSummary): void {
-    for (const { name } of pragmas) {
-      if (name === "foreign_keys" && changesSetting(work)) continue;
-      const reason = this.#logged.has(name) ? null : reasonOf(name, isOnlyPragmas);
+  warn(work: NodeWork, summary: RequestSummary): void {
+    for (const { name } of summary.pragmas) {
+      if (name === "foreign_keys" && changesSetting(work, summary)) continue;
+      const reason = this.#logged.has(name) ? null : reasonOf(name, summary.isOnlyPragmas);
       if (reason === null) continue;
       this.#logged.add(name);
       this.#log.log("http", `a client's PRAGMA ${name} ${reason}`);
@@ -199,16 +202,17 @@ export class StandalonePragmas {
       const isOn = summary.loneForeignKeys === "on";
       if (!isOn) this.#turnOff(shortHash(database), sender, pending);
       else if (pending !== null && mayEnd(pending, sender)) this.#turnOn(sender, pending);
-      else return this.#keep(work, isOn);
-      return this.#share().then(() => this.#keep(work, isOn));
+      else return this.#keep(work, summary);
+      return this.#share().then(() => this.#keep(work, summary));
     }
     const earlierForeignKeys = this.#earlierForeignKeys(sender, pending);
     if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierForeignKeys);
     return earlierForeignKeys === null ? work : withOptions(work, { earlierForeignKeys });
   }
 
-  async #keep(work: NodeWork, isOn: boolean): Promise<NodeWork | Refusal> {
-    const isKept = !changesSetting(work) || (await this.#foreignKeys().keepPragma(work.requestOptions.options, isOn));
+  async #keep(work: NodeWork, summary: RequestSummary): Promise<NodeWork | Refusal> {
+    if (!changesSetting(work, summary)) return work;
+    const isKept = await this.#foreignKeys().keepPragma(work.requestOptions.options, summary.loneForeignKeys === "on");
     // After a lost leadership, the request itself finds the next leader.
     return isKept || this.#host.cluster.role !== "leader" ? work : notKept;
   }

@@ -9,11 +9,11 @@ import { choiceOf, plainOptions, refusal, withKey } from "../../sql/results/mod.
 /** The main thread parses an entry for each statement, to find the first error. */
 const statementsMax = 100_000;
 
-/** Longer bodies contain more than a PRAGMA, so they are not worth reading again. */
-const pragmaBytesMax = 256;
-
-export const fitsBatch = ({ idempotencyKey, body }: QueueCall): boolean =>
-  idempotencyKey === undefined && (body.length > pragmaBytesMax || summaryOf("json", body).loneForeignKeys === null);
+export function fitsBatch({ idempotencyKey, body }: QueueCall): boolean {
+  if (idempotencyKey !== undefined) return false;
+  const { isOnlyPragmas, loneForeignKeys } = summaryOf("json", body);
+  return !isOnlyPragmas || loneForeignKeys === null;
+}
 
 /** `awaitEarlier` queues a barrier, whose sequence number the write takes. */
 export async function runUnbatched(

@@ -79,7 +79,7 @@ function walkStatements(json: Uint8Array): SummaryBuilder {
     const byte = json[at];
     if (byte === quote) {
       const end = closingQuote(json, at);
-      if (depth === 1 || isFirst) summary.add(wordsAt(json, at, end));
+      if (depth === 1 || isFirst) addText(summary, json, at, end);
       if (summary.writes) break;
       isFirst = false;
       at = end;
@@ -88,6 +88,12 @@ function walkStatements(json: Uint8Array): SummaryBuilder {
     else if (byte === closeList || byte === closeObject) depth--;
   }
   return summary;
+}
+
+function addText(summary: SummaryBuilder, json: Uint8Array, start: number, end: number): void {
+  const words = wordsAt(json, start, end);
+  if (words.type === "pragma") summary.addPragmaText(textAt(json, start, end));
+  else summary.add(words);
 }
 
 const members = ["sql", "type", "args", "baton", "named_args", "sql_id"] as const;

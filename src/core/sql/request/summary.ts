@@ -36,8 +36,8 @@ export interface RequestSummary {
   /** The PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
   readonly pragmas: readonly { readonly name: string; readonly isOn: boolean }[];
   /**
-   * The value of `PRAGMA foreign_keys` in a request with nothing but PRAGMAs, or null. `off` counts only if the stream may end
-   * with the request: over a WebSocket, a client closes it by a separate message.
+   * The value of `PRAGMA foreign_keys` in a request whose SQL texts all begin with a PRAGMA, or null. `off` counts only if the stream may
+   * end with the request: over a WebSocket, a client closes it by a separate message.
    */
   readonly loneForeignKeys: "on" | "off" | null;
   /** The last CREATE TABLE or DROP TABLE that was seen, or null. */
@@ -73,6 +73,8 @@ const pragmasMax = 32;
 /** PRAGMAs that change the database itself, apart from its statistics. */
 const writingPragmas: ReadonlySet<string> = new Set(["application_id", "incremental_vacuum", "user_version"]);
 
+const isPragmaOrNothing = ({ type }: StatementWords): boolean => type === "pragma" || type === "nothing";
+
 /** Builds a `RequestSummary` from a request's statements, in order. */
 export class SummaryBuilder {
   baton: string | null = null;
@@ -86,6 +88,8 @@ export class SummaryBuilder {
   #tableChange = unread.tableChange;
   #changesSchema = false;
   #hasOthers = false;
+  /** True if other statements follow a PRAGMA in one of rqlite's texts. */
+  #hasScript = false;
   #writes = false;
   #isLocked = false;
   #isYielding = false;
@@ -103,6 +107,17 @@ export class SummaryBuilder {
     for (let from = 0; from < sql.length; from = statementEnd(sql, from)) this.add(readStatement(sql, from));
   }
 
+  /** Adds one of rqlite's texts that begins with a PRAGMA. Like any other, it is routed by its first statement unless all are PRAGMAs. */
+  addPragmaText(sql: Uint8Array): void {
+    for (let from = 0; from < sql.length; from = statementEnd(sql, from)) {
+      if (isPragmaOrNothing(readStatement(sql, from))) continue;
+      this.#hasScript = true;
+      this.add(readStatement(sql));
+      return;
+    }
+    this.addScript(sql);
+  }
+
   /** Adds SQL that the client stores with `store_sql`. It is unknown when that will run. */
   addStored(words: StatementWords): void {
     const { type } = words;
@@ -118,7 +133,7 @@ export class SummaryBuilder {
 
   add(words: StatementWords): void {
     if (words.type === "pragma" && words.argument !== null) this.#addPragma(words.name, words.argument);
-    else this.#hasOthers ||= words.type !== "nothing";
+    this.#hasOthers ||= !isPragmaOrNothing(words);
     switch (words.type) {
       case "read":
       case "nothing":
@@ -213,7 +228,7 @@ export class SummaryBuilder {
       loneForeignKeys: this.#hasOthers || isPartial ? null : this.#loneForeignKeys(),
       tableChange: this.#tableChange,
       changesSchema: this.#changesSchema,
-      isOnlyPragmas: this.isClosed && !this.#hasOthers && !isPartial,
+      isOnlyPragmas: this.isClosed && !this.#hasOthers && !this.#hasScript && !isPartial,
     };
   }
 }

@@ -596,6 +596,18 @@ test.each([
   expect(await node.query("SELECT * FROM notes")).toEqual(left);
 });
 
+test.each([
+  ["quolite", ["BEGIN TRANSACTION;", "CREATE TABLE cats(a);", "INSERT INTO cats VALUES(1);", "COMMIT;"]],
+  ["rqlite", ["PRAGMA table_info(users);", "PRAGMA foreign_key_check;"]],
+] as const)("under the name %s, an OFF before %j leaves other clients' foreign keys on", async (program, sqls) => {
+  const node = await family();
+  const post = async (sql: string) =>
+    (await node.fetch("/db/execute", { method: "POST", headers: { "content-type": "text/plain" }, body: sql })).text();
+  await post("PRAGMA foreign_keys=ON");
+  expect(await run([], { node, program, input: ["PRAGMA foreign_keys=OFF;", ...sqls] })).toMatchObject({ code: 0 });
+  expect(await post("INSERT INTO notes VALUES(2)")).toContain("FOREIGN KEY");
+});
+
 const rebuild = [
   "CREATE TABLE copy(id INTEGER PRIMARY KEY, name);",
   "INSERT INTO copy SELECT id, 'ada' FROM users;",
