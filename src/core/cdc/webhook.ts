@@ -15,8 +15,8 @@ interface WebhookNode {
   readonly leadingTerm: Term | null;
   /** False until the first write or load. */
   readonly hasData: boolean;
-  /** Whether this node leads the first term after a recovery, which may have lost changes that the receiver has. */
-  readonly leadsRecovery: boolean;
+  /** Changes with each recovery, which may have lost changes that the receiver has. */
+  readonly era: number;
   /** Interval between calls of `keepCapturing`. */
   readonly renewMs: number;
   /** Confirms leadership with a majority. Afterwards the node has everything committed before the call. */
@@ -140,11 +140,11 @@ export class Webhook {
     const { settings } = this.#node;
     for (let told = ""; !signal.aborted;) {
       const isLeader = await this.#node.confirmLeadership();
+      const saved = settings.current.webhook;
       // Data that precedes the first delivery may be a restored backup, of which the receiver mirrors a later state.
-      const isUnrelated = this.#node.leadsRecovery || (settings.current.webhook === null && this.#node.hasData);
+      const isUnrelated = saved === null ? this.#node.hasData : !this.#isOfThisEra(saved);
       const capture = isLeader ? await settings.keepCapturing() : told;
-      if (typeof capture !== "string")
-        return { after: settings.current.webhook?.through ?? capture.since, isUnrelated };
+      if (typeof capture !== "string") return { after: saved?.through ?? capture.since, isUnrelated };
       if (capture !== told) this.#say(`changes can't be sent yet: ${capture}`);
       told = capture;
       this.#isRefused = told !== "";
@@ -177,10 +177,15 @@ export class Webhook {
     }
   }
 
+  #isOfThisEra({ era = 0 }: { readonly era?: number }): boolean {
+    return era === this.#node.era;
+  }
+
   async #save({ confirmedIndex: through, maySave }: WebhookBatches, term: Term): Promise<void> {
-    const { settings } = this.#node;
-    if (!maySave || settings.current.webhook?.through === through) return;
-    await settings.saveWebhook({ through, timeMs: this.#ports.clock.nowMs() }, term);
+    const { settings, era } = this.#node;
+    const saved = settings.current.webhook;
+    if (!maySave || (saved?.through === through && this.#isOfThisEra(saved))) return;
+    await settings.saveWebhook({ through, era, timeMs: this.#ports.clock.nowMs() }, term);
   }
 
   #say(text: string): void {

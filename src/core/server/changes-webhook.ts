@@ -100,8 +100,8 @@ export class ChangesWebhook {
       get hasData() {
         return host.databaseBytes > 0;
       },
-      get leadsRecovery() {
-        return cluster.isRecoveryTerm;
+      get era() {
+        return cluster.era;
       },
       confirmLeadership: async () => (await local.readIndex(null, ownCaller)).type === "index",
       onLeaderChange: (changed: () => void) => cluster.watch(changed),

@@ -77,4 +77,9 @@ test("a webhook hears of a recovery and of data that precedes it, but not of a r
   await run("c");
   writeFileSync(join(dir, "raft/peers.json"), '[{"id": "n1", "address": "localhost:4002"}]');
   await run("d", "cluster");
+  await run("e");
+  // The first leader of this recovery has no webhook, so the reset is left to the next.
+  writeFileSync(join(dir, "raft/peers.json"), '[{"id": "n1", "address": "localhost:4002"}]');
+  await (await open(options)).close();
+  await run("f", "cluster");
 });

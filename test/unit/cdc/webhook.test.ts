@@ -37,7 +37,7 @@ class Cluster {
   settings: ClusterSettings = { capture: { since: logIndex(0) }, webhook: null };
   saves = 0;
   hasData = false;
-  leadsRecovery = false;
+  era = 0;
   leadingTerm: Term | null = term(1);
   #leaderChanged = new Set<() => void>();
 
@@ -62,7 +62,7 @@ class Cluster {
         return cluster.leadingTerm;
       },
       hasData: this.hasData,
-      leadsRecovery: this.leadsRecovery,
+      era: this.era,
       renewMs: 60_000,
       confirmLeadership: async () => true,
       onLeaderChange: (changed: () => void) => {
@@ -251,11 +251,20 @@ describe("the webhook's resets", () => {
     expect(cluster.resets).toEqual([{ reason, at: 0 }]);
   });
 
-  test("the leader of a recovery sends a reset", async () => {
+  test("each leader after a recovery sends a reset, until one has been acknowledged", async () => {
     cluster.settings = { capture: { since: logIndex(0) }, webhook: { through: logIndex(0), timeMs: 0 } };
-    cluster.leadsRecovery = true;
+    cluster.era = 7;
+    cluster.answer = () => 500;
     cluster.start();
-    await pass(500);
+    await pass(3_000);
+    cluster.elect(null);
+    await pass(1_000);
+    cluster.received.length = 0;
+    cluster.answer = () => 200;
+    for (const number of [2, 3]) {
+      cluster.elect(number);
+      await pass(3_000);
+    }
     expect(cluster.resets).toEqual([{ reason: "cluster", at: 0 }]);
   });
 });

@@ -23,7 +23,7 @@ export {
   type TermRun,
   votersOf,
 } from "../metadata/mod.ts";
-export { beginsEra, eraOf } from "./first-election.ts";
+export { eraOf } from "./first-election.ts";
 export {
   type Admission,
   checkRaftOptions,

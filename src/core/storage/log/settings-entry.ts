@@ -50,6 +50,8 @@ export interface ForeignKeysOff {
 /** The newest entry whose changes the webhook's receiver has confirmed. */
 export interface WebhookPosition {
   readonly through: LogIndex;
+  /** The era of the leader that has saved it. Absent for 0, and also if that leader ran 0.8.0 or the entry was full, which costs a reset. */
+  readonly era?: number;
   /** Unix time at the leader. */
   readonly timeMs: number;
 }
@@ -98,7 +100,7 @@ export function encodeSettings(former: ClusterSettings, change: SettingsChange):
     fk: fk === 0 ? undefined : fk,
   };
   const encode = (json: object): Uint8Array<ArrayBuffer> => new TextEncoder().encode(JSON.stringify(json));
-  const whole = encode({ ...value, keysOffStates: foreignKeysOff?.states });
+  const whole = encode({ ...value, era: webhook?.era || undefined, keysOffStates: foreignKeysOff?.states });
   return whole.length <= settingsBytesMax ? whole : encode(value);
 }
 
@@ -131,7 +133,7 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
   if (!isNatural(version) || version < firstVersion || version > lastVersion)
     return failed("a settings entry of a newer version");
   const capture = parseCapture(parsed.value.capture, index);
-  const webhook = parseWebhook(parsed.value.webhook);
+  const webhook = parseWebhook(parsed.value.webhook, parsed.value.era);
   if (capture === undefined || webhook === undefined) return failed("a settings entry with a broken setting");
   const has = (bit: number): boolean => ((version - firstVersion) & bit) !== 0;
   const common: ClusterSettings = {
@@ -154,10 +156,10 @@ function parseCapture(value: unknown, index: LogIndex): ClusterSettings["capture
 }
 
 /** Returns undefined if the value is broken. */
-function parseWebhook(value: unknown): WebhookPosition | null | undefined {
+function parseWebhook(value: unknown, era: unknown): WebhookPosition | null | undefined {
   if (value === null) return null;
   if (!isJsonObject(value) || !isNatural(value.through) || !isNatural(value.time)) return undefined;
-  return { through: logIndex(value.through), timeMs: value.time };
+  return { through: logIndex(value.through), timeMs: value.time, ...(isNatural(era) && { era }) };
 }
 
 function parseForeignKeysOff(value: unknown, states: unknown): Pick<ClusterSettings, "foreignKeysOff"> {
