@@ -35,8 +35,8 @@ export const faultPointMutants: readonly Mutant[] = [
     name: "committed-statement-interrupted",
     about: "a write that reports a timeout is committed",
     file: "src/core/sql/sqlite/connection.ts",
-    from: "return this.stepping !== 0 &&",
-    to: "return this.stepping < 0 &&",
+    from: "return this.stepping !== null &&",
+    to: "return this.stepping !== null && this.stepping.pointer < 0 &&",
     ...atEveryPointOf("execute with db_timeout, time limit"),
   },
   {

@@ -63,8 +63,8 @@ export const sqlMutants: readonly Mutant[] = [
     name: "virtual-table-followed-silently",
     about: "a subscriber waits for the rows of an FTS5 table, and nothing says that they never come",
     file: "src/core/server/handlers/subscriptions.ts",
-    from: "void this.#warnOfUnreported(call, unreported);",
-    to: "return reply;",
+    from: "if (call.tables === null) return null;",
+    to: "if (call.tables?.length !== 0) return null;",
     ...search,
   },
   {
