@@ -3,7 +3,9 @@ import { beginsAsDump } from "../dump/mod.ts";
 import type { HranaBody, ParsedBody } from "../request/mod.ts";
 import type { StatementOptions } from "../results/mod.ts";
 import { type ChangeCounters, callCounters, streamCounters } from "../sqlite/mod.ts";
-import { endsAt, isOn, readStatement, readTransactionVerb, statementEnd, WordReader } from "../words/mod.ts";
+import { isOn, readStatement, statementEnd, WordReader } from "../words/mod.ts";
+
+const searchWords = ["select", "where", "set"];
 
 /** Whether an unknown name in double quotes is an error. */
 export function hasStrictNames(
@@ -11,19 +13,36 @@ export function hasStrictNames(
   { isStrict, outbox }: StatementOptions,
 ): boolean {
   if (outbox !== undefined || hasHranaParts === true) return true;
-  return (hrana !== undefined || isStrict === true) && !opensAsDump(statements);
+  if (hrana === undefined && isStrict !== true) return false;
+  const [first, second] = statements;
+  if (first === undefined || !turnsForeignKeysOff(first.sql)) return true;
+  if (hrana !== undefined && second !== undefined && beginsLibsqlMigration(second.sql)) return false;
+  // The console sends a dump as a list of statements.
+  const begins = beginsAsDump(first.sql) || (second !== undefined && new WordReader(second.sql).take("begin"));
+  return !begins || searchesRows(statements);
 }
 
-/** A dump turns foreign keys off and begins a transaction. So does `migrate` in libSQL's clients, in two statements of a batch. */
-function opensAsDump(statements: ParsedBody["statements"]): boolean {
-  const [first] = statements;
-  if (first === undefined || !new WordReader(first.sql).take("pragma")) return false;
-  const pragma = readStatement(first.sql);
-  const foreignKeys = pragma.type === "pragma" && pragma.name === "foreign_keys" ? pragma.argument : null;
-  if (foreignKeys !== null && isOn(foreignKeys)) return false;
-  if (!endsAt(first.sql, statementEnd(first.sql, 0))) return beginsAsDump(first.sql);
-  const [, second] = statements;
-  return foreignKeys !== null && second !== undefined && readTransactionVerb(second.sql)?.type === "begin";
+function turnsForeignKeysOff(sql: Uint8Array): boolean {
+  const words = new WordReader(sql).take("pragma") ? readStatement(sql) : null;
+  return words?.type === "pragma" && words.name === "foreign_keys" && !isOn(words.argument ?? "on");
+}
+
+/** `migrate` in libSQL's clients follows its PRAGMA with these two words. */
+function beginsLibsqlMigration(sql: Uint8Array): boolean {
+  const words = new WordReader(sql);
+  return words.take("begin") && words.take("deferred");
+}
+
+/** An application's script may begin as a dump does. But apart from its definitions, a dump neither looks for rows nor updates them. */
+function searchesRows(statements: ParsedBody["statements"]): boolean {
+  for (const { sql } of statements) {
+    for (let at = 0; at < sql.length; at = statementEnd(sql, at)) {
+      const words = new WordReader(sql, at);
+      if (words.take("create")) continue;
+      for (; !words.isAtEnd; words.skip()) if (words.takeOneOf(searchWords) !== null) return true;
+    }
+  }
+  return false;
 }
 
 /** Returns the counters with which a request on a stream begins. */

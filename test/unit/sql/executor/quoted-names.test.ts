@@ -76,6 +76,21 @@ describe("an unknown name in double quotes", () => {
     expect(strictly(database(), `SELECT "${name}" FROM t`).error).toBe(unknown(name));
   });
 
+  test.each([
+    [['PRAGMA foreign_keys=OFF; BEGIN; DELETE FROM t WHERE "typo" IS NOT NULL; COMMIT']],
+    [['PRAGMA foreign_keys=OFF; BEGIN TRANSACTION; CREATE TABLE u(a); UPDATE t SET v = "typo"; COMMIT']],
+    [['PRAGMA busy_timeout=5; PRAGMA foreign_keys=ON; BEGIN; CREATE INDEX i ON t("typo"); COMMIT']],
+    [["PRAGMA foreign_keys=OFF; BEGIN; COMMIT", 'DELETE FROM t WHERE "typo" IS NOT NULL']],
+    [['PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE u(a); INSERT INTO u SELECT "typo" FROM t; COMMIT']],
+    [["PRAGMA foreign_keys=OFF", "BEGIN", 'DELETE FROM t WHERE "typo" IS NOT NULL', "COMMIT"]],
+  ])("fails %j, which only begins as a dump does", (texts) => {
+    const made = database();
+    const requests = texts.map((sql) => ({ type: "sequence", sql }));
+    expect(made.request(texts, strict)).toContain("should this be a string literal");
+    expect(overHrana(made, ...requests, { type: "close" })).toContain("should this be a string literal");
+    expect(rows(made, "SELECT group_concat(v) FROM t")).toBe('"a,b"');
+  });
+
   test("fails libSQL's describe", () => {
     const answer = overHrana(database(), { type: "describe", sql: 'SELECT "typo" FROM t' });
     expect(answer).toContain("should this be a string literal");
@@ -151,6 +166,7 @@ describe("the strict rule changes nothing about", () => {
     'SELECT typo FROM "t"',
     `${protocolTexts.migrationMark}UPDATE t SET v = v || "text"`,
     'PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE u(a CHECK (a <> "bad")); INSERT INTO u VALUES("x"); COMMIT',
+    'PRAGMA foreign_keys=OFF; BEGIN; DELETE FROM "t"; CREATE VIEW w AS SELECT 1 FROM t WHERE v = "x"; COMMIT',
   ])("%s", (sql) => {
     const outcomes = [{}, strict].map((options) => {
       const made = database();
@@ -158,6 +174,11 @@ describe("the strict rule changes nothing about", () => {
       return [answer, made.query(["SELECT sql FROM sqlite_schema", "SELECT * FROM t"])];
     });
     expect(outcomes[1]).toEqual(outcomes[0]);
+  });
+
+  test("a dump as a list of statements", () => {
+    const dump = ["PRAGMA foreign_keys=OFF", "BEGIN TRANSACTION", 'CREATE VIEW w AS SELECT "text"', "COMMIT"];
+    expect(database().request(dump, strict)).not.toContain("error");
   });
 
   test("resetting an AUTOINCREMENT counter", () => {
