@@ -1,4 +1,5 @@
 /** Writes in an open transaction. Its requests are numbered, so any member may get them again without doubling them. */
+import { codeHeader } from "../../core/client/protocol/mod.ts";
 import { pause, Refusal, sendOnce, sendWithRetries } from "./connection.ts";
 import { type ApiResponse, type Result, resultsOf, succeeded, unknownOutcome } from "./statements.ts";
 
@@ -19,6 +20,14 @@ function batchesOf(statements: readonly string[]): readonly (readonly string[])[
   }
   return batches;
 }
+
+const breaksConstraint = (error: unknown): error is Refusal =>
+  error instanceof Refusal && error.response.headers.get(codeHeader.toLowerCase()) === "SQLITE_CONSTRAINT";
+
+const commit = (path: string): Promise<ApiResponse> =>
+  sendWithRetries<ApiResponse>(path, { method: "POST" }).catch((error) => {
+    throw error instanceof Refusal && error.status === 409 ? error : new Error(unknownOutcome);
+  });
 
 type Check = (results: readonly Result[]) => boolean;
 
@@ -46,18 +55,14 @@ async function attempt(statements: readonly string[], isGood: Check, signal?: Ab
     throw error;
   }
   if (!isGood(results)) return rollBack().then(() => results);
-  const answer = await sendWithRetries<ApiResponse>(next("db/transaction/commit"), { method: "POST" }).catch(
-    (error) => {
-      throw error instanceof Refusal && error.status === 409 ? error : new Error(unknownOutcome);
-    },
-  );
-  seq++;
   try {
-    succeeded(resultsOf(answer));
+    succeeded(resultsOf(await commit(next("db/transaction/commit"))));
   } catch (error) {
-    // A broken deferred foreign key leaves the transaction open.
+    if (!breaksConstraint(error)) throw error;
+    // A broken deferred foreign key leaves the transaction open, and with it the write lock.
+    seq++;
     await rollBack();
-    throw error;
+    throw new Error(error.message);
   }
   return results;
 }

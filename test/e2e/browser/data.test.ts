@@ -170,6 +170,25 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     expect(await sql("SELECT name FROM cats JOIN homes ON id = home")).toEqual([["barn"]]);
   });
 
+  test("an edit that breaks a deferred foreign key fails once, and releases the write lock", async () => {
+    await sql(
+      "CREATE TABLE homes (id INTEGER PRIMARY KEY)",
+      "CREATE TABLE cats (home INTEGER REFERENCES homes DEFERRABLE INITIALLY DEFERRED)",
+      "INSERT INTO homes VALUES (1); INSERT INTO cats VALUES (1)",
+    );
+    const tab = await open(at("data/homes"));
+    tab.expected.push(/status of 409/);
+    const steps: string[] = [];
+    tab.page.on("response", (response) => {
+      const step = /db\/transaction\/(\w+)/.exec(response.url())?.[1];
+      if (step !== undefined) steps.push(`${step} ${response.status()}`);
+    });
+    await tab.cell(1, 1).click();
+    await tab.press("7", "Enter", "Control+s");
+    await tab.shows(".fault", "FOREIGN KEY constraint failed");
+    expect(steps).toEqual(["commit 409", "rollback 200"]);
+  });
+
   test("a grid edit fails instead of changing the wrong row after VACUUM renumbers the rowids", async () => {
     await sql(
       "CREATE TABLE visit (who, note, raw DEFAULT (CAST(x'ff' AS TEXT)))",

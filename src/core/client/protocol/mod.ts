@@ -1,5 +1,5 @@
 /** client/protocol: the parts of an HTTP client that the library, the shell and the console share. */
-export { asOwnSql, defaultDatabase, noLeader, waitingPrefix } from "../../base/protocol/mod.ts";
+export { asOwnSql, codeHeader, defaultDatabase, noLeader, waitingPrefix } from "../../base/protocol/mod.ts";
 export {
   failure,
   type HranaFailure,
