@@ -60,6 +60,19 @@ describe.each(["embedded", "remote", "named"])("the %s client", (way) => {
     expect(await db.query("SELECT * FROM users")).toEqual([{ removed_at: null }]);
   });
 
+  test("gets the column names that SQLite gives the text as it was written", async () => {
+    const db = await opened('CREATE TABLE t(a, "x`""y"); INSERT INTO t VALUES(1, 2)');
+    for (const call of reads(db, 'select -"a", "a" as "`a`", "x`""y" from t'))
+      expect(await call()).toEqual([{ '-"a"': -1, "`a`": 1, 'x`"y': 2 }]);
+  });
+
+  test("doesn't take a table for SQLite's own because of its name", async () => {
+    const db = await opened("CREATE TABLE pragma_notes(a); INSERT INTO pragma_notes VALUES(1)");
+    for (const sql of ['delete from pragma_notes where "b" is not null', 'update pragma_notes set a = "b"'])
+      await expect(db.execute(sql)).rejects.toThrow('no such column: "b"');
+    expect(await db.query('select name from pragma_table_info("pragma_notes")')).toEqual([{ name: "a" }]);
+  });
+
   test("commits no transaction whose quoted column was renamed in the meantime", async () => {
     const db = await opened("CREATE TABLE users(deleted_at); CREATE TABLE log(a); INSERT INTO users VALUES(NULL)");
     let rename: Promise<void> | null = null;
@@ -87,7 +100,8 @@ describe.each(["embedded", "remote", "named"])("the %s client", (way) => {
     const db = await opened("CREATE TABLE orders(id INTEGER PRIMARY KEY); CREATE TABLE items(order_id)");
     const [order, item] = ["INSERT INTO orders DEFAULT VALUES", "INSERT INTO items VALUES(last_insert_rowid())"];
     await db.execute(order);
-    for (const call of [...writes(db, item), ...reads(db, "SELECT last_insert_rowid()")])
+    const read = "SELECT last_insert_rowid()";
+    for (const call of [...writes(db, item), ...reads(db, read), () => first(db.iterate(read))])
       await expect(call()).rejects.toThrow("lastInsertId");
 
     await db.exec(`${order}; ${item}`);

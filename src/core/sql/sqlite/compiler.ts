@@ -4,10 +4,18 @@ import { type StatementKind, statementKind } from "../words/mod.ts";
 import type { ConnectionOptions, PreparedText, SqlError } from "./api.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { isAnalyze } from "./parsed-schema.ts";
-import { isRequotable, requote, TableUse, withQuotingHint } from "./quoted-names.ts";
+import {
+  isRequotable,
+  mayHaveRequotedNames,
+  requote,
+  TableUse,
+  withQuotingHint,
+  writtenNamesOf,
+} from "./quoted-names.ts";
 import { SqlWindow } from "./sql-window.ts";
 import { Statement, type StatementOwner } from "./statement.ts";
 import { isReusableKind, StatementFacts, traitsOf } from "./statement-facts.ts";
+import { noMemory } from "./transient-errors.ts";
 
 export const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupted" };
 const noText = new Uint8Array(0);
@@ -49,6 +57,8 @@ export interface Compilation {
   readonly facts: StatementFacts;
   /** True if SQLite has got another text than the source's. */
   readonly isChanged: boolean;
+  /** The column names of the source's text, by those of the changed text. Absent if they are the same. */
+  readonly writtenNames?: ReadonlyMap<string, Uint8Array>;
 }
 
 export interface CompilerOwner extends StatementOwner {
@@ -94,7 +104,9 @@ export class Compiler {
     if (typeof refusal === "string") return uncompiled(source, { code: ResultCode.error, message: refusal });
     const compiled = this.#compileWhole(source, null);
     const { error } = compiled;
-    if (!compiled.isChanged || error?.code !== ResultCode.error) return compiled;
+    if (!compiled.isChanged) return compiled;
+    if (error === null) return this.#withWrittenNames(compiled);
+    if (error.code !== ResultCode.error) return compiled;
     // The text as it was written tells whether the quotes are the cause, and gives other errors their usual words.
     const tableUse = new TableUse();
     const written = this.#compileWhole({ ...source, isRequoted: false }, tableUse);
@@ -102,6 +114,20 @@ export class Compiler {
     if (written.error !== null || tableUse.isOnlySqlite || written.facts.rebuildsTable) return written;
     this.discard(written);
     return { ...compiled, error: withQuotingHint(error, sql.subarray(from, from + written.length)) };
+  }
+
+  #withWrittenNames(compiled: Compilation): Compilation {
+    const { heap } = this.#owner;
+    const { source, pointer } = compiled;
+    if (!mayHaveRequotedNames(heap, pointer)) return compiled;
+    const written = this.#compileWhole({ ...source, reuse: "never", isRequoted: false }, null);
+    if (this.#owner.isAborted) return written;
+    const writtenNames = written.error === null ? writtenNamesOf(heap, pointer, written.pointer) : null;
+    this.discard(written);
+    // The window may have moved.
+    if (writtenNames !== null) return { ...compiled, place: written.place, writtenNames };
+    this.discard(compiled);
+    return uncompiled(source, written.error ?? noMemory);
   }
 
   #compileWhole(source: Source, tableUse: TableUse | null): Compilation {
@@ -183,7 +209,7 @@ export class Compiler {
 
   /** Makes the statement of a compilation, or passes on its error. */
   adopt(compiled: Compilation, filteredSchema: number | null = null): Prepared {
-    const { source, error, pointer, length, facts, isChanged } = compiled;
+    const { source, error, pointer, length, facts, isChanged, writtenNames = null } = compiled;
     const { sql, from, kind, reuse, hasStrictNames } = source;
     if (error !== null) return failed(error);
     if (pointer === 0) return done({ statement: null, tail: sql.length });
@@ -200,6 +226,7 @@ export class Compiler {
       length,
       hasStrictNames,
       written: isChanged ? (text === noText ? sql.subarray(from) : text) : null,
+      writtenNames,
       facts,
       isReadonly,
       outsideTransaction,

@@ -68,17 +68,26 @@ function requoteName(sql: Uint8Array, start: number, end: number): boolean {
   return true;
 }
 
-export const mayBeRequoted = (columnName: Uint8Array): boolean => columnName.includes(backtick);
+/** SQLite names a column without an alias after the text of its expression, so the backticks would show. */
+export function mayHaveRequotedNames(heap: Heap, statement: number): boolean {
+  for (let column = heap.exports.sqlite3_column_count(statement) - 1; column >= 0; column--) {
+    const name = heap.exports.sqlite3_column_name(statement, column);
+    if (name === 0 || heap.text(name).includes(backtick)) return true;
+  }
+  return false;
+}
 
-/** SQLite names a column without an alias after the text of its expression. Returns that name with the quotes of the `original`. */
-export function originalColumnName(name: string, requoted: string, original: string): string {
-  // Equal names in a subquery are numbered.
-  const expression = name.replace(/:\d+$/, "");
-  const start = requoted.indexOf(expression);
-  if (start < 0) return name;
-  let end = start + expression.length;
-  while (requoted[end] === " " && original[end] === '"') end++;
-  return original.slice(start, end) + name.slice(expression.length);
+/** Maps the column names of a requoted statement to those of the same one as it was written. Returns null if there is no memory. */
+export function writtenNamesOf(heap: Heap, requoted: number, written: number): Map<string, Uint8Array> | null {
+  const { sqlite3_column_count: countOf, sqlite3_column_name: nameOf } = heap.exports;
+  const names = new Map<string, Uint8Array>();
+  for (let column = 0; column < countOf(requoted); column++) {
+    const from = nameOf(requoted, column);
+    const to = nameOf(written, column);
+    if (from === 0 || to === 0) return null;
+    names.set(heap.string(from), heap.text(to).slice());
+  }
+  return names;
 }
 
 /** Adds the way out to SQLite's error, if that is about a name which `sql` has in double quotes. */
@@ -90,7 +99,9 @@ export function withQuotingHint(error: SqlError, sql: Uint8Array): SqlError {
 
 export const isUnknownName = ({ message }: SqlError): boolean => message.endsWith(hint);
 
-const sqliteTable = /^(?:sqlite_|pragma_|dbstat$)/i;
+const sqliteTable = /^sqlite_/i;
+/** These are read-only, and a user's table may have such a name. */
+const sqliteFunction = /^(?:pragma_|dbstat$)/i;
 const tableActions: readonly number[] = [
   Action.read,
   Action.update,
@@ -109,7 +120,8 @@ export class TableUse {
   /** Records one authorizer call. `name` is a pointer. */
   note(heap: Heap, action: number, name: number): void {
     if (action !== Action.insert && !tableActions.includes(action)) return;
-    if (sqliteTable.test(heap.string(name))) this.#hasSqliteTable = true;
+    const table = heap.string(name);
+    if (sqliteTable.test(table) || (action === Action.read && sqliteFunction.test(table))) this.#hasSqliteTable = true;
     else if (action !== Action.insert) this.#hasOtherTable = true;
   }
 
