@@ -56,7 +56,7 @@ export const sqlMutants: readonly Mutant[] = [
     about: "a comment after the semicolon hides a statement's rows",
     file: "src/core/sql/executor/rqlite-script.ts",
     from: "rules.isLast(sql, from, tail, isForRows)",
-    to: "isBlankFrom(sql, tail)",
+    to: "sql.subarray(tail).every((byte) => byte <= 0x20)",
     ...search,
   },
   {
