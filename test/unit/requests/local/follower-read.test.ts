@@ -5,7 +5,7 @@ import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { HostDouble } from "./host-double.ts";
 import { localOperationsOf } from "./local-operations-of.ts";
 
-const caller = { isClosed: () => false, remoteAddress: "client" };
+const caller = { isClosed: () => false, remoteAddress: "client", authorization: null };
 
 /** Begins a read. `found` delivers the leader's read index, and `pass` fires the timeout for the commit. */
 function begin(mayUseLeader = false) {
@@ -93,4 +93,20 @@ test.for([
   pass();
   host.task.refused("gone");
   expect(await reply).toEqual(expected);
+});
+
+test("a leader that is deposed while it stores a PRAGMA foreign_keys leaves it to the next, and doesn't answer it as a read", async () => {
+  const host = new HostDouble();
+  const clock = { nowMs: () => 0, monotonicMs: () => 0 };
+  const ports = { clock, timers: { after: () => () => {}, soon: () => {} }, entropy: { fill: () => {} } };
+  const local = localOperationsOf(host, ports, async () => {
+    host.cluster.role = "follower";
+    return false;
+  });
+  const requestOptions = { options: plainOptions, level: "none", freshnessMs: 0, freshnessStrict: false } as const;
+  const body = new TextEncoder().encode(`["PRAGMA foreign_keys=ON"]`);
+  const reply = local.statements({ endpoint: "request", format: "json", body, requestOptions }, caller);
+  await settled();
+  expect([host.events, host.tasks.size]).toEqual([[], 0]);
+  expect(await reply).toEqual({ type: "not-leader", isRead: false });
 });
