@@ -7,6 +7,20 @@ import type { Parameter } from "./parsed-body.ts";
 export const notEnough = (wanted: number, got: number): string =>
   `not enough args to execute query: want ${wanted} got ${got}`;
 
+type NamedValues = ReadonlyMap<string, Parameter>;
+
+const noNames: NamedValues = new Map();
+/** For the lists that several statements share, each of which would otherwise search the whole list. */
+const sharedLists = new WeakMap<readonly Parameter[], NamedValues>();
+
+/** Of two values with the same name, the later one counts. */
+function namedValuesOf(list: readonly Parameter[]): NamedValues {
+  if (!list.some(isNamed)) return noNames;
+  const values = new Map<string, Parameter>();
+  for (const value of list) if (value.name !== null) values.set(value.name, value);
+  return values;
+}
+
 /**
  * Binds the parameters of one statement in a SQL string, starting at `start` in the list. Named parameters bind by name, also
  * from the rest of the list if the statement's own part lacks the name, and all others by position. Returns an error if a placeholder
@@ -16,22 +30,24 @@ export function bindParameters(statement: SqlStatement, list: readonly Parameter
   const count = statement.parameterCount;
   if (count === 0) return null;
   const end = Math.min(start + count, list.length);
-  if (end - start === count && !list.some(isNamed)) {
+  const isWhole = end - start === list.length;
+  const byName = (isWhole ? null : sharedLists.get(list)) ?? namedValuesOf(list);
+  if (!isWhole) sharedLists.set(list, byName);
+  if (end - start === count && byName.size === 0) {
     for (let i = start; i < end; i++) bindOne(statement, i - start + 1, list[i]);
     return null;
   }
-  const indexes = namedIndexes(statement);
   const own = list.slice(start, end);
-  const values = new Map<number, Parameter>();
-  for (const value of [...list, ...own])
-    if (value.name !== null) for (const index of indexes.get(value.name) ?? []) values.set(index, value);
+  const ownByName = isWhole ? byName : namedValuesOf(own);
   for (let index = 1; index <= count; index++) {
     const positional = own[index - 1]?.name === null ? own[index - 1] : undefined;
-    const named = values.get(index);
+    const name = bareName(statement, index);
+    const named = name === null ? undefined : (ownByName.get(name) ?? byName.get(name));
     if (positional !== undefined && named !== undefined)
       return `${placeholderName(statement, index)} has a value both by name and by position`;
     if (positional === undefined && named === undefined && statement.explain === 0) {
-      const stray = own.find(({ name }) => name !== null && !indexes.has(name));
+      const names = new Set(Array.from({ length: count }, (_, at) => bareName(statement, at + 1)));
+      const stray = own.find((value) => isNamed(value) && !names.has(value.name));
       const missing = `${placeholderName(statement, index)} has no value`;
       return stray === undefined ? missing : `no parameter has the name ${JSON.stringify(stray.name)}, and ${missing}`;
     }
@@ -45,18 +61,10 @@ const placeholderName = (statement: SqlStatement, index: number): string =>
 
 const isNamed = ({ name }: Parameter): boolean => name !== null;
 
-/** Maps each parameter name, without its prefix character, to its indexes. */
-function namedIndexes(statement: SqlStatement): ReadonlyMap<string, readonly number[]> {
-  const indexes = new Map<string, number[]>();
-  for (let index = 1; index <= statement.parameterCount; index++) {
-    const prefixed = statement.parameterName(index);
-    if (prefixed === null || prefixed.startsWith("?")) continue;
-    const name = prefixed.slice(1);
-    const known = indexes.get(name);
-    if (known === undefined) indexes.set(name, [index]);
-    else known.push(index);
-  }
-  return indexes;
+/** Returns a parameter's name without its prefix character, or null if it has only a position. */
+function bareName(statement: SqlStatement, index: number): string | null {
+  const prefixed = statement.parameterName(index);
+  return prefixed === null || prefixed.startsWith("?") ? null : prefixed.slice(1);
 }
 
 /** Binds a value to the parameter `index` (1-based). Without a value, the parameter is NULL. */

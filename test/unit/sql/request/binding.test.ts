@@ -1,4 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { present } from "../../../../src/core/base/mod.ts";
+import { bindParameters } from "../../../../src/core/sql/request/mod.ts";
+import { StorageClass } from "../../../../src/core/sql/sqlite/mod.ts";
 import { startSqlite, TestDatabase } from "../executor/database.ts";
 
 const sqlite = await startSqlite();
@@ -156,5 +159,21 @@ describe("parameter binding in writes", () => {
     const script = `${insert}; CREATE TABLE later(a); INSERT INTO later VALUES(?); INSERT INTO t VALUES(?, :w, ?)`;
     expect(database.execute([[script, 1, 2, 3, 4, 5, { w: "w" }, 6]])).toContain("affected");
     expect(last()).toBe('[5,"w",6]');
+  });
+
+  test("the statements of a string don't each search its whole list of values", () => {
+    const values = Array.from({ length: 100 }, (_, value) => ({ name: "id", class: StorageClass.integer, value }));
+    let readCount = 0;
+    const list = new Proxy(values, {
+      get(target, key) {
+        readCount++;
+        return Reflect.get(target, key);
+      },
+    });
+    const prepared = database.writer.prepare(new TextEncoder().encode("SELECT :id"), 0);
+    const statement = present(prepared.ok ? prepared.value.statement : null, "the statement");
+    for (const start of values.keys()) expect(bindParameters(statement, list, start)).toBeNull();
+    statement.release();
+    expect(readCount).toBeLessThan(20 * values.length);
   });
 });
