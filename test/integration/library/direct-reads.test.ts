@@ -67,12 +67,12 @@ test.each([665, 666, 667])(
   },
 );
 
-test("a parameter without a value is NULL after another tenant has bound it in the same cached statement", async () => {
+test("a parameter without a value is an error after another tenant has bound it in the same cached statement", async () => {
   const { post } = await opened(notes);
   const sql = "SELECT :a, :b FROM notes LIMIT 1";
   for (let reads = 0; reads < 20; reads++) {
     expect(await post("/db/query?db=acme", [[sql, { a: 4711, b: 2.5 }]])).toContain("[[4711,2.5]]");
-    expect(await post("/db/query?db=globex", [[sql, { a: "x" }, { a: "x" }]])).toContain(`[["x",null]]`);
+    expect(await post("/db/query?db=globex", [[sql, { a: "x" }, { a: "x" }]])).toContain(":b has no value");
   }
 });
 

@@ -2,9 +2,9 @@ import { DatabaseSync } from "node:sqlite";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { placesOf, ticksFor } from "../../../src/console/query/series.ts";
-import { reverseOf } from "../../../src/console/sql/changes.ts";
 import { contains } from "../../../src/console/sql/quoting.ts";
 import { isRead, lossOf, splitStatements, statementAt } from "../../../src/console/sql/statements.ts";
+import { reverseOf } from "../../../src/console/sql/undo.ts";
 import { typedValue } from "../../../src/console/sql/values.ts";
 import { literal, parseExact, quoted } from "../../../src/core/tabular/writing/mod.ts";
 

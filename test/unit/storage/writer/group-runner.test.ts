@@ -161,7 +161,7 @@ describe("malformed requests and timeouts in a group commit", () => {
     const rules = parseTableRules({ t: ["insert"] });
     if (!rules.ok) throw new Error(rules.error);
     const limited = { tableRules: rules.value };
-    const next = "INSERT INTO t(id) VALUES(last_insert_rowid() + 1)";
+    const next = "INSERT INTO t(id) VALUES(ifnull(nullif(last_insert_rowid(), 0), 0) + 1)";
     const sqls = ["INSERT INTO u(rowid) VALUES(50)", next, "DELETE FROM t", insert(7), next];
     const request = engine.request({ sql: [], options: { parts: [{}, limited, limited, { refusal: "denied" }, {}] } });
     const body = joinBatch(sqls.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
