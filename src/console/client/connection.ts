@@ -10,7 +10,6 @@ import {
   sendIdempotent,
   withDatabase,
 } from "../../core/client/protocol/mod.ts";
-import type { BodyStatement } from "../../core/sql/words/mod.ts";
 import { parseExact } from "../../core/tabular/writing/mod.ts";
 import { trackedFetch } from "./link-activity.ts";
 
@@ -177,11 +176,7 @@ export const slots: KeySlots = new KeySlots(
 );
 
 /** Sends statements with an idempotency key, and repeats them while nodes are away. Throws NoResponse if their outcome stays unknown. */
-export async function sendStatements<T>(
-  path: string,
-  statements: readonly BodyStatement[],
-  stop?: AbortSignal,
-): Promise<T> {
+export async function sendStatements<T>(path: string, statements: readonly string[], stop?: AbortSignal): Promise<T> {
   const json = JSON.stringify(statements);
   const end = await sendIdempotent<NodeResponse>(slots, json, {
     nodeCount: new Set([homeUrl, ...spareUrls]).size,

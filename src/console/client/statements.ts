@@ -1,6 +1,5 @@
 /** Statements that go to a node in one request. */
 import { asOwnSql } from "../../core/client/protocol/mod.ts";
-import { withExplainArguments } from "../../core/sql/words/mod.ts";
 import type { Row } from "../../core/tabular/writing/mod.ts";
 import { NoResponse, pause, sendStatements, sendWithRetries } from "./connection.ts";
 
@@ -64,7 +63,7 @@ export async function read(
   if (statements.length === 0) return [];
   for (let attempts = 1; ; attempts++) {
     const answer = await sendWithRetries<ApiResponse>(`db/query?timings&${parametersOf(limits)}`, {
-      body: (limits.isUsersSql ? statements : statements.map(asOwnSql)).map(withExplainArguments),
+      body: limits.isUsersSql ? statements : statements.map(asOwnSql),
       db: limits.db,
       signal: limits.signal,
     });
@@ -89,7 +88,7 @@ export async function run(
 ): Promise<readonly Result[]> {
   const path = `db/request?${parametersOf(limits)}${isAtomic ? "&transaction" : ""}`;
   try {
-    return resultsOf(await sendStatements(path, statements.map(withExplainArguments), limits.signal));
+    return resultsOf(await sendStatements(path, statements, limits.signal));
   } catch (error) {
     throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   }

@@ -1,7 +1,7 @@
 /** sql/words: tokenizes SQL and classifies statements by their keywords, without SQLite. */
 
 export { foldCase } from "../../base/names/mod.ts";
-export { type BodyStatement, withExplainArguments } from "./explain-arguments.ts";
+export { withExplainArguments } from "./explain-arguments.ts";
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
 export { placeholderCount } from "./placeholders.ts";
 export { failFunction, RebuildGuard } from "./rebuild-guard.ts";
