@@ -96,9 +96,8 @@ export class PlainSqlite {
       const isRead = capi.sqlite3_stmt_readonly(pointer) !== 0;
       if (isRead && statement.columnCount > 0) return this.#rows(statement, pointer);
       if (statement.columnCount > 0) return this.#rows(statement, pointer);
-      const totalBefore = capi.sqlite3_total_changes(this.#pointer);
       this.#step(pointer);
-      if (/^(?:create|alter|drop)\b/i.test(sql) || capi.sqlite3_total_changes(this.#pointer) === totalBefore)
+      if (!/^(?:insert|replace|update|delete|with)\b/i.test(sql) || capi.sqlite3_changes(this.#pointer) === 0)
         return "{}";
       const rowid = BigInt(capi.sqlite3_last_insert_rowid(this.#pointer));
       const changes = BigInt(capi.sqlite3_changes(this.#pointer));

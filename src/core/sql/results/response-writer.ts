@@ -23,7 +23,8 @@ export class ResponseWriter implements ResultSink {
   #entryStartedMs = 0;
   #entryLength = 0;
   #entryDepth = 0;
-  #totalChangesBefore = 0;
+  /** Whether a statement of the entry's SQL has changed rows. `total_changes()` can't tell, because FTS5 delays its own writes. */
+  #hasChangedRows = false;
 
   constructor(output: JsonOutput, connection: SqlConnection, clock: Clock) {
     this.output = output;
@@ -56,10 +57,16 @@ export class ResponseWriter implements ResultSink {
   }
 
   /** SQLite keeps the counters of an earlier write, so the entry has none after DDL, or if its SQL has changed no row. */
-  end({ changesSchema }: SqlStatement): void {
+  end(statement: SqlStatement): void {
     const connection = this.#connection;
-    if (changesSchema || connection.totalChanges === this.#totalChangesBefore) this.endWriteEntry(0, 0);
+    this.noteChanges(statement);
+    if (statement.changesSchema || !this.#hasChangedRows) this.endWriteEntry(0, 0);
     else this.endWriteEntry(connection.lastInsertRowid, connection.changes);
+  }
+
+  /** Call when an earlier statement of the entry's SQL has ended. */
+  noteChanges({ countsChanges }: SqlStatement): void {
+    this.#hasChangedRows ||= countsChanges && this.#connection.changes > 0;
   }
 
   beginEntry(): void {
@@ -67,7 +74,7 @@ export class ResponseWriter implements ResultSink {
     output.item();
     this.#entryLength = output.length;
     this.#entryDepth = output.depth;
-    this.#totalChangesBefore = this.#connection.totalChanges;
+    this.#hasChangedRows = false;
     if (this.options.timings) this.#entryStartedMs = this.#clock.monotonicMs();
     output.open("{");
   }

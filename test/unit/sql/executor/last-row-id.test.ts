@@ -81,3 +81,11 @@ test("an entry has no counters of an earlier statement", () => {
     entries(inserted(1), "{}", "{}", inserted(3)),
   );
 });
+
+test("an entry has no counters just because FTS5 writes an earlier statement's terms meanwhile", () => {
+  const made = database();
+  made.execute(["CREATE VIRTUAL TABLE f USING fts5(body)"]);
+  expect(made.execute(["BEGIN", "INSERT INTO f VALUES('tea')", "SAVEPOINT s", "COMMIT"])).toBe(
+    entries("{}", inserted(1), "{}", "{}"),
+  );
+});
