@@ -115,3 +115,16 @@ describe.each(["embedded", "remote", "named"])("the %s client", (way) => {
     );
   });
 });
+
+test("a change stream shows a migration's SQL without the mark that keeps its double quotes", async () => {
+  const db = await open({ memory: true, schema: "CREATE TABLE t(a)" });
+  onTestFinished(() => db.close());
+  let migrated: Promise<unknown> | undefined;
+  for await (const event of db.changes()) {
+    migrated ??= db.migrate(["ALTER TABLE t ADD b"]);
+    if (event.type !== "commit") continue;
+    expect(event.events).toMatchObject([{ op: "SCHEMA", sql: "ALTER TABLE t ADD b" }]);
+    break;
+  }
+  await migrated;
+});

@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/mod.ts";
 import {
   type ChangedValue,
   migrationsTable,
@@ -165,7 +166,7 @@ export class RowCapture implements WriteObserver {
       for (const table of created) if (!table.isInternal) this.#addCreated(connection, catalog, table);
     }
     // A PRAGMA changes the schema version only while a dump is loaded.
-    else if (kind !== "pragma") this.#addSql(withStoredName(sql.trim().replace(/;$/, ""), before));
+    else if (kind !== "pragma") this.#addSql(withStoredName(asWritten(sql), before));
   }
 
   savepoint(number: number): void {
@@ -315,4 +316,10 @@ function columnValue(row: SqlStatement, column: number): ChangedValue {
   const memory = isBytes ? row.columnBytes(column) : noBytes;
   const bigInt = type === StorageClass.integer ? row.columnBigInt(column) : 0n;
   return { type, number: isBytes ? 0 : row.columnNumber(column), bigInt, start: 0, length: memory.length, memory };
+}
+
+/** Removes what the client's library has put around a statement. */
+function asWritten(sql: string): string {
+  const { migrationMark } = protocolTexts;
+  return (sql.startsWith(migrationMark) ? sql.slice(migrationMark.length) : sql).trim().replace(/;$/, "");
 }
