@@ -102,7 +102,7 @@ async function bodyOf(response: Response, until: RegExp | undefined): Promise<Bu
 
 async function runStatements(api: DescribedClient): Promise<void> {
   await api.call("execute", "", { body: "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT, age INTEGER)" });
-  await api.call("execute", "transaction&timings&pretty&raft_index&db_timeout=1m&timeout=1m");
+  await api.call("execute", "transaction&strict&timings&pretty&raft_index&db_timeout=1m&timeout=1m");
   await api.call("execute", "queue&wait&noleader");
   await api.call("execute", "", { body: ["nonsense", "INSERT INTO foo(name) VALUES('x') RETURNING *"] });
   await api.call("execute", "", { body: {}, status: 400 });

@@ -114,7 +114,7 @@ test("the logs and the activity explain forwarded requests, and a drop's time re
   await logged(/queued write \d+ failed: user=admin db=acme no such table/, follower);
 
   const endless = `${counting.replace("300000", "1e15")} select count(*) from "coupons", n where "code" <> "secret"`;
-  const running = send("/db/query?db=acme", [endless]);
+  const running = send("/db/query?db=acme&level=weak", [endless]);
   await eventually(async () => {
     const [row] = (await send("/activity")).activity;
     expect(row).toMatchObject({ state: "reading", sql: expect.stringContaining('where "code" <> ?') });

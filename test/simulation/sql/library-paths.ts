@@ -49,6 +49,8 @@ const embedded =
       const db = database === defaultDatabase ? root : root.database(database);
       if (setting !== null) await db.execute(setting);
       await program({ world, plain, db }, sqls, rng);
+      // A real node's client serves later steps too.
+      if (setting !== null) await db.execute(setting.replace("= ON", "= OFF"));
     });
   };
 

@@ -36,7 +36,7 @@ export interface Rules {
 export class PlainConnection implements Disposable {
   readonly db: Database;
   readonly #rules: Rules;
-  /** After an INSERT that has changed nothing, `last_insert_rowid()` may return 0. */
+  /** After an INSERT that has changed nothing, or a command of FTS5, whose row ID is 0, `last_insert_rowid()` may return 0. */
   #hasSkippedInsert = false;
 
   constructor(file: string, rules: Rules = {}) {
@@ -195,7 +195,7 @@ export class PlainConnection implements Disposable {
       const id = capi.sqlite3_last_insert_rowid(this.db);
       const isInsert = /^(?:INSERT|REPLACE)/.test(sql);
       const hasInserted = isInsert && id !== idBefore;
-      this.#hasSkippedInsert ||= isInsert && this.db.changes() === 0;
+      this.#hasSkippedInsert ||= isInsert && (this.db.changes() === 0 || sql.includes("f(f)"));
       return { columns, rows, changes: this.db.changes(), lastId: hasInserted ? Number(id) : undefined };
     } finally {
       statement.finalize();

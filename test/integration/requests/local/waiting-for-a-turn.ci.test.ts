@@ -62,7 +62,7 @@ test("behind slow downloads, a large read fails at its timeout, also through a f
   const stop = await downloadSlowly(leader);
   const patient = ask(leader, "/db/query", [large]);
   expect(await askAllKinds(leader, "timeout=200ms")).toEqual(Array(5).fill(expect.stringMatching(refused)));
-  expect(await askAllKinds(follower, "timeout=2s")).toEqual(Array(5).fill(expect.stringMatching(refused)));
+  expect(await askAllKinds(follower, "timeout=2s&level=weak")).toEqual(Array(5).fill(expect.stringMatching(refused)));
   expect(await ask(leader, "/db/query?timeout=1ms", ["SELECT count(*) FROM t"])).toContain("[[1000]]");
   await stop();
   expect(await patient).toMatch(/^200 \{"results":\[\{"columns"/);
