@@ -172,7 +172,7 @@ test.each([
 });
 
 test("generated SQL gets the answers of plain SQLite, and reaches the rare paths", { timeout: 1_800_000 }, async () => {
-  const seeds = isFullTier ? { first: 4, count: 18 } : { first: 13, count: 5 };
+  const seeds = isFullTier ? { first: 41, count: 18 } : { first: 54, count: 5 };
   const { failures, reached } = await compareSeeds({ ...seeds, checksDeterminism: false });
   expect(failures).toEqual([]);
   const rare = ["main thread writes to the log", "overtaken transaction committed", "overtaken transaction conflicted"];

@@ -14,6 +14,13 @@ function stateAfter({ sql, error = "" }: Expected, isOpen: boolean): State {
   return isOpen && !/^(?:BEGIN|SAVEPOINT|RELEASE|ROLLBACK)/.test(sql) ? "failed" : "lost";
 }
 
+/** `/db/request` may run a request without writes as a query, which goes on after an error in its transaction. */
+export const mayGoOn = (answers: readonly Expected[]): boolean =>
+  answers.some(({ error }) => error === rolledBack) &&
+  answers.every(({ sql }) =>
+    /^(?:SELECT|EXPLAIN|PRAGMA(?! user_version =)|BEGIN|COMMIT|SAVEPOINT|RELEASE|ROLLBACK|REINDEX)/.test(sql),
+  );
+
 /**
  * Runs the statements of a request, and then a ROLLBACK if they have left a transaction open. A RELEASE after an error is left out,
  * because plain SQLite can't tell whether it would have ended the transaction.

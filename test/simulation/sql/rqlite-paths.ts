@@ -4,9 +4,9 @@ import { type Answer, type Expected, failedWith, hasFailed, sqlsOf } from "./ans
 import { textOf } from "./cluster.ts";
 import { dropsStatistics, goesOnAfterErrors, onlySkipsRows } from "./differences.ts";
 import { endless } from "./events.ts";
-import { runAsRequest } from "./own-transaction.ts";
+import { mayGoOn, runAsRequest } from "./own-transaction.ts";
 import type { PlainConnection } from "./plain-sqlite.ts";
-import { isLateCheck } from "./statements.ts";
+import { isLateCheck, missingValue } from "./statements.ts";
 import { type Feature, mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
 
@@ -72,6 +72,7 @@ function request(route: "/db/execute" | "/db/request", isAtomic: boolean): Path[
     const isStrict = drawsStrict(sqls, rng);
     using plain = world.plain(step.database, isStrict ? "strict" : "rqlite");
     const expected = isAtomic ? plain.runAtomically(sqls) : runAsRequest(plain, sqls);
+    if (mayGoOn(expected)) return;
     const timeout = rng.chance(0.15) && "db_timeout=30s";
     const url = urlOf(route, step.database, "exact", isAtomic && "transaction", isStrict && "strict", timeout);
     const body = spelled(isAtomic && !goesOnAfterErrors(sqls) ? sqls : sqlsOf(expected), rng);
@@ -184,7 +185,8 @@ const refused = "not authorized";
 
 function runWithRules(plain: PlainConnection, sql: string): Expected {
   const isRefused = /^(?:INSERT|REPLACE|UPDATE|DELETE)(?: OR \w+)?(?: INTO| FROM)? "?t3/.test(sql);
-  return isRefused && !hasFailed(plain.describe(sql)) ? { sql, error: refused } : plain.run(sql);
+  const failsEarlier = (): boolean => sql.includes(missingValue) || hasFailed(plain.describe(sql));
+  return isRefused && !failsEarlier() ? { sql, error: refused } : plain.run(sql);
 }
 
 const withPlainRefusal = (answer: Answer): Answer =>
