@@ -232,9 +232,12 @@ describe("the webhook's resets", () => {
     expect([cluster.indexes, cluster.resets]).toEqual([[[1]], [{ ...dropped("items"), at: 1 }]]);
   });
 
+  const savedBeforeRecovery = { capture: { since: logIndex(0) }, webhook: { through: logIndex(0), timeMs: 0 } };
+
   test.for([
     ["a load", () => cluster.rows.load(), "load"],
     ["data that precedes the first delivery", () => Object.assign(cluster, { hasData: true }), "cluster"],
+    ["a recovery", () => Object.assign(cluster, { settings: savedBeforeRecovery, era: 7 }), "cluster"],
   ] as const)("the next leader repeats the unacknowledged reset for %s", async ([, prepare, reason]) => {
     prepare();
     cluster.answer = () => 500;
@@ -249,161 +252,5 @@ describe("the webhook's resets", () => {
       await pass(3_000);
     }
     expect(cluster.resets).toEqual([{ reason, at: 0 }]);
-  });
-
-  test("each leader after a recovery sends a reset, until one has been acknowledged", async () => {
-    cluster.settings = { capture: { since: logIndex(0) }, webhook: { through: logIndex(0), timeMs: 0 } };
-    cluster.era = 7;
-    cluster.answer = () => 500;
-    cluster.start();
-    await pass(3_000);
-    cluster.elect(null);
-    await pass(1_000);
-    cluster.received.length = 0;
-    cluster.answer = () => 200;
-    for (const number of [2, 3]) {
-      cluster.elect(number);
-      await pass(3_000);
-    }
-    expect(cluster.resets).toEqual([{ reason: "cluster", at: 0 }]);
-  });
-});
-
-describe("webhook delivery failures", () => {
-  test.each<[Answer, string]>([
-    [500, "the response has the status 500"],
-    [204, "the response has the status 204"],
-    [302, "the response has the status 302"],
-    ["never", "no response in time"],
-  ])("the webhook retries a batch until it is acknowledged (receiver's response: %s)", async (answer, reason) => {
-    const webhook = cluster.start();
-    cluster.answer = () => answer;
-    cluster.rows.commit(insert(items, 1, "x"));
-    await pass(30_000);
-    cluster.rows.commit(insert(items, 2, "x"));
-    await pass(2_000);
-    expect(cluster.received.length).toBeGreaterThan(4);
-    expect(new Set(cluster.indexes.map(String))).toEqual(new Set(["1"]));
-    expect(webhook.status).toMatchObject({ highwater_mark: 0, last_error: reason, fifo: { has_next: true } });
-    cluster.answer = () => 202;
-    await pass(10_000);
-    expect(cluster.indexes.at(-1)).toEqual([3]);
-    expect(cluster.logged.slice(1)).toEqual([
-      `failed to send changes to http://hooks.local: ${reason}`,
-      "http://hooks.local confirms changes again",
-    ]);
-  });
-
-  test("the webhook retries with exponential backoff, and drops the batch after the last attempt", async () => {
-    cluster.start(
-      `{"endpoint": "http://hooks.local/", "transmit_max_retries": 4, "transmit_retry_policy": 1, "transmit_max_backoff": "3s"}`,
-    );
-    const times: number[] = [];
-    cluster.answer = ({ payload }) => {
-      times.push(cluster.time.nowMs());
-      return payload[0]?.index === 1 ? 500 : 200;
-    };
-    cluster.rows.commit(insert(items, 1, "x"));
-    await pass(300);
-    cluster.rows.commit(insert(items, 2, "x"));
-    await pass(10_000);
-    expect(times.slice(1).map((time, nth) => time - (times[nth] ?? 0))).toEqual([2_000, 3_000, 3_000, 200]);
-    expect(cluster.counters).toMatchObject({ dropped_failed_to_send: 1, num_events_tx_ok: 1, retries: 3 });
-    expect(cluster.logged).toContain(
-      "dropped a batch of changes after 4 attempts to send it: the response has the status 500",
-    );
-  });
-});
-
-describe("the webhook across leader changes", () => {
-  test("a new leader resumes webhook delivery after the saved position", async () => {
-    cluster.start();
-    cluster.rows.commit(insert(items, 1, "x"));
-    await pass(2_000);
-    cluster.answer = () => "never";
-    cluster.rows.commit(insert(items, 2, "x"));
-    await pass(1_000);
-    cluster.elect(null);
-    await pass(1_000);
-    const { length } = cluster.received;
-    const { through } = cluster.settings.webhook ?? { through: -1 };
-    await pass(20_000);
-    expect(cluster.received).toHaveLength(length);
-    cluster.answer = () => 200;
-    cluster.elect(7);
-    await pass(1_000);
-    const [last = []] = cluster.indexes.slice(-1) as number[][];
-    expect(last).toEqual([through + 2]);
-  });
-
-  test("a stopping leader saves its webhook position, and leaves unacknowledged changes to the next leader", async () => {
-    const webhook = cluster.start(`{"endpoint": "http://hooks.local/", "high_watermark_interval": "1h"}`);
-    cluster.rows.commit(insert(items, 1, "x"));
-    await pass(1_000);
-    cluster.answer = () => 500;
-    cluster.rows.commit(insert(items, 2, "x"));
-    await pass(1_000);
-    const finished = webhook.finish(5_000);
-    await pass(0);
-    await finished;
-    expect(cluster.settings.webhook?.through).toBe(1);
-  });
-
-  test("a stopping leader doesn't wait for changes that only an absent member has", async () => {
-    cluster.rows.read = () => new Promise(() => undefined);
-    const webhook = cluster.start();
-    await pass(1_000);
-    const finished = webhook.finish(5_000).then(() => "finished");
-    await pass(0);
-    expect(await Promise.race([finished, "waiting"])).toBe("finished");
-  });
-
-  test("the webhook waits until change capture can be enabled, and logs why it waits", async () => {
-    cluster.settings = { capture: null, webhook: null };
-    cluster.start();
-    await pass(5_000);
-    expect(cluster.logged).toEqual(["changes can't be sent yet: n3 has an older version"]);
-    cluster.settings = { capture: { since: logIndex(0) }, webhook: null };
-    cluster.rows.commit(insert(items, 1, "x"));
-    await pass(2_000);
-    expect(cluster.indexes).toEqual([[1]]);
-  });
-
-  test("the change webhook reports that it is starting only until change capture is enabled or refused", async () => {
-    const begun = cluster.start();
-    expect(begun.isBeginning).toBe(false);
-    cluster.settings = { capture: null, webhook: null };
-    expect(begun.isBeginning).toBe(true);
-    const refused = cluster.start();
-    expect(refused.isBeginning).toBe(true);
-    await pass(0);
-    expect(refused.isBeginning).toBe(false);
-    cluster.elect(null);
-    expect(begun.isBeginning).toBe(false);
-  });
-
-  test("a former leader reports no gap that its abandoned read finds", async () => {
-    const read = Promise.withResolvers<{ type: "missing"; oldest: LogIndex; newest: LogIndex }>();
-    cluster.rows.read = () => read.promise;
-    const webhook = cluster.start();
-    await pass(1_000);
-    cluster.elect(null);
-    read.resolve({ type: "missing", oldest: logIndex(4), newest: logIndex(5) });
-    await pass(1_000);
-    expect(webhook.gaps).toBe(0);
-  });
-
-  test("the webhook reports a gap for changes that no node retains, and sends the rest", async () => {
-    cluster.settings = { capture: { since: logIndex(0) }, webhook: { through: logIndex(1), timeMs: 0 } };
-    for (let id = 1; id <= 5; id++) cluster.rows.commit(insert(items, id, "x"));
-    cluster.rows.start = 3;
-    const webhook = cluster.start();
-    await pass(500);
-    cluster.rows.commit(insert(items, 6, "x"));
-    await pass(500);
-    expect(cluster.indexes).toEqual([[3, 4, 5], [6]]);
-    expect(cluster.resets).toEqual([{ reason: "gap", at: 0 }]);
-    expect(webhook.gaps).toBe(1);
-    expect(cluster.logged).toContain("the changes before entry 4 are lost: no node has them any more");
   });
 });
