@@ -75,7 +75,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["ports"],
   },
   "tabular/writing": { modules: ["sql/words"] },
-  "tabular/excel": { modules: [], packages: ["fflate", "saxen"] },
+  "tabular/excel": { modules: ["base"], packages: ["fflate", "saxen"] },
   "tabular/reading": { modules: ["base", "tabular/writing", "tabular/excel"] },
   "consensus/metadata": { modules: ["base"] },
   "consensus/raft": { modules: ["base", "consensus/metadata"] },

@@ -82,6 +82,7 @@ export {
   type TableRules,
   tableActions,
 } from "./table-rules.ts";
+export { encodingOf } from "./text-decoder.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { Turnover } from "./turnover.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";

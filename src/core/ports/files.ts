@@ -1,4 +1,4 @@
-import { ConfigurationError, isError, joinBytes, parentOf } from "../base/mod.ts";
+import { ConfigurationError, encodingOf, isError, joinBytes, parentOf } from "../base/mod.ts";
 
 /**
  * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync`, the state on disk of everything
@@ -137,13 +137,6 @@ export function readBytes(files: Pick<Files, "open">, path: string): Uint8Array 
   } finally {
     file.close();
   }
-}
-
-/** Detects UTF-16, which Windows tools write, by its byte order mark or by two leading ASCII characters. */
-export function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0 && fourth === 0)) return "utf-16le";
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && third === 0)) return "utf-16be";
-  return "utf-8";
 }
 
 /**

@@ -22,7 +22,6 @@ export { fileStream } from "./file-stream.ts";
 export {
   DamageError,
   type DiskSpace,
-  encodingOf,
   FileError,
   type FileHandle,
   type Files,

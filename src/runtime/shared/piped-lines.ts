@@ -1,6 +1,5 @@
 import type { Readable } from "node:stream";
 import type { Terminal, TerminalOptions } from "../../core/ports/mod.ts";
-import { InputDecoder } from "./input-decoder.ts";
 
 /**
  * Returns a terminal that reads a pipe or a file. As in `sqlite3`, LF and CRLF end a line. Until the first of them, so does a lone
@@ -11,7 +10,6 @@ export function pipedLines(
   isFile: boolean,
   output: Pick<Terminal, "isOutputTerminal" | "window">,
   withLineFeeds: TerminalOptions["withLineFeeds"],
-  warn: (text: string) => void,
 ): Terminal {
   /** The next line comes last. */
   let lines: string[] = [];
@@ -26,9 +24,20 @@ export function pipedLines(
     arrived.resolve();
     arrived = Promise.withResolvers();
   };
-  const decoder = new InputDecoder(warn);
+  const decoder = new TextDecoder("utf-8", { fatal: true });
+  let isInvalid = false;
+  function decode(chunk?: Uint8Array): string {
+    try {
+      return decoder.decode(chunk, { stream: chunk !== undefined });
+    } catch {
+      [isInvalid, hasEnded] = [true, true];
+      input.destroy();
+      announce([]);
+      return "";
+    }
+  }
   input.on("data", (chunk: Uint8Array) => {
-    const text = decoder.decode(chunk);
+    const text = decode(chunk);
     const endsAtReturns = !hasLineFeed && !text.startsWith("\n") && text.includes("\r");
     hasLineFeed ||= text.includes("\n");
     partialLine += isBehindReturn ? text.replace(/^\n/, "") : text;
@@ -42,7 +51,7 @@ export function pipedLines(
     announce(complete);
   });
   input.on("end", () => {
-    const last = partialLine + decoder.flush();
+    const last = partialLine + decode();
     hasEnded = true;
     announce(last === "" ? [] : [last]);
   });
@@ -60,11 +69,13 @@ export function pipedLines(
       return lines.at(-1) ?? null;
     },
     get isLineUnderway() {
-      return !hasEnded && (isFile || input.readableLength > 0 || decoder.hasPendingBytes || partialLine.trim() !== "");
+      return !hasEnded && (isFile || input.readableLength > 0 || partialLine.trim() !== "");
     },
     arrival,
     async readLine() {
       await arrival();
+      if (isInvalid)
+        throw new Error("the input is not valid UTF-8. It may be Windows-1252 or UTF-16: save it as UTF-8");
       const text = lines.pop();
       return text === undefined ? { type: "end" } : { type: "line", text };
     },

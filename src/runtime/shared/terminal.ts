@@ -79,8 +79,6 @@ function historySearch(
   };
 }
 
-const warn = (text: string): void => void process.stderr.write(`warning: ${text}\n`);
-
 function isInputFile(): boolean {
   try {
     return fs.fstatSync(0).isFile();
@@ -101,7 +99,7 @@ export function openTerminal(options: TerminalOptions): Terminal {
     output.columns && output.rows ? { columns: output.columns, rows: output.rows } : null;
   if (options.lines !== null) return givenLines([...options.lines], { isOutputTerminal, window: size });
   if (input.isTTY !== true)
-    return pipedLines(input, isInputFile(), { isOutputTerminal, window: size }, options.withLineFeeds, warn);
+    return pipedLines(input, isInputFile(), { isOutputTerminal, window: size }, options.withLineFeeds);
   const isInteractive = isOutputTerminal && term !== "" && term !== "dumb";
   const hasPast = isInteractive && historyFile !== null && fs.existsSync(historyFile);
   const past = hasPast ? fs.readFileSync(historyFile, "utf8") : "";

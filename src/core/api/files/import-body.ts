@@ -53,7 +53,7 @@ async function store(
   const head = file.subarray(0, 512);
   const wrapped = head[0] === 0x50 && head[1] === 0x4b ? null : wrappedFileError(head);
   if (wrapped !== null) return textError(400, wrapped);
-  const source = choices.isLossless ? file : await sourceOf(file, budget);
+  const source = choices.isLossless ? file : await sourceOf(file, budget, choices.encoding);
   const { page, remarks } = pageOf(source, query.get("sheet"));
   const writer = new TableWriter(config, budget, requests);
   const lengthMax = Math.floor(config.bodyBytesMax / linesInBodyLeast);

@@ -74,14 +74,14 @@ function readStepFile(files: Reader, dir: string, name: string): StepFile {
   if (!isSqlFile(name)) return { name, sql: "", refusal: "this step is a program: replace it with a SQL file" };
   const script = readScript(files, `${dir}/${name}`);
   if (script === null) throw new Error(`${dir}/${name} is missing`);
+  if (!script.ok) return { name, sql: "", refusal: script.error };
   // SQLite doesn't end a comment at a lone CR.
-  const section = upSection(script.text.includes("\n") ? script.text : withLineFeeds(script.text));
-  if (script.isDamaged) return { ...section, name, refusal: script.problem };
-  return { ...section, name, warnings: section.warnings.concat(script.problem ?? []) };
+  return { ...upSection(script.value.includes("\n") ? script.value : withLineFeeds(script.value)), name };
 }
 
 function presumedUndoWarning(files: Reader, dir: string, name: string): string | null {
-  const lines = linesWithSql(withLineFeeds(readScript(files, `${dir}/${name}`)?.text ?? ""), 0);
+  const script = readScript(files, `${dir}/${name}`);
+  const lines = linesWithSql(withLineFeeds(script?.ok ? script.value : ""), 0);
   if (lines === null) return null;
   const cure = "end its name with .down.sql if it does, or else give it a number and a name of its own";
   return `${name} is skipped (${lines}), because its name suggests that it undoes a step: ${cure}`;

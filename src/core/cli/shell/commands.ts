@@ -123,9 +123,9 @@ async function read(session: Session, file: string): Promise<void> {
   // This refuses a pipe or a missing file.
   openInput(session.files, file).close();
   const script = readScript(session.files, file);
-  const text = script?.text ?? "";
+  if (script?.ok === false) throw new CommandError(`${file}: ${script.error}`);
+  const text = script?.value ?? "";
   if (isExportOfD1(text)) return restore(session, file);
-  if (script?.problem) session.note(`warning: ${file}: ${script.problem}`);
   const statements = [...splitScript(text)];
   if (!session.script.isInTransaction && isLooseDump(statements) && (await loadWhole(session, statements))) return;
   await session.script.include(async () => {

@@ -1,4 +1,4 @@
-import { build, homeOf } from "../../base/mod.ts";
+import { build, homeOf, messageOf } from "../../base/mod.ts";
 import { type ClientTls, FileError, type RuntimePorts } from "../../ports/mod.ts";
 import { readTls, readToken } from "../connection/mod.ts";
 import { ApiClient, NoResponseError } from "./api-client.ts";
@@ -134,7 +134,8 @@ async function converse(
       const place = client.database === null ? client.host : `${client.host}/${client.database}`;
       const prompt = `${place}${session.script.isInTransaction ? "*" : ""}> `;
       if (printsPrompts && !system.writeOut(prompt)) break;
-      const next = await input.read(prompt);
+      const next = await input.read(prompt).catch((error: unknown) => void session.failResult(messageOf(error)));
+      if (next === undefined) return 1;
       if (next.type === "unfinished") session.failResult("the last statement has no semicolon: it was not run");
       if (next.type !== "text" || isExit(next.text)) break;
       if (next.text === "") continue;

@@ -114,19 +114,9 @@ function firstWrongByte(text: Uint8Array): number {
 
 /** Converts little-endian UTF-16 with or without a byte order mark. */
 function fromUtf16(text: Uint8Array): Outcome<Uint8Array> {
-  const unitAt = (at: number): number => (text[at] ?? 0) | ((text[at + 1] ?? 0) << 8);
-  // A two-byte code unit becomes at most three bytes.
-  const into = new Uint8Array(Math.ceil(text.length * 1.5));
-  let length = 0;
-  for (let at = unitAt(0) === 0xfeff ? 2 : 0; at < text.length; at += 2) {
-    let code = unitAt(at);
-    if (code >= 0xd800 && code <= 0xdfff) {
-      const low = unitAt(at + 2);
-      if (code >= 0xdc00 || low < 0xdc00 || low > 0xdfff) return failed("the text is UTF-16, but damaged");
-      code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-      at += 2;
-    }
-    length = putCodePoint(into, length, code);
+  try {
+    return done(new TextEncoder().encode(new TextDecoder("utf-16le", { fatal: true }).decode(text)));
+  } catch {
+    return failed("the text is UTF-16, but damaged");
   }
-  return done(into.subarray(0, length));
 }

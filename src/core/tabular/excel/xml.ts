@@ -1,6 +1,7 @@
 /// <reference path="./saxen.d.ts" />
 /** Parses the XML parts of an Excel file as they are unpacked, within the host's limits of memory and time. */
 import { decode, Parser } from "saxen";
+import { encodingOf } from "../../base/mod.ts";
 import type { Allowance } from "./archive.ts";
 
 const parsedBytesMax = 32_768;
@@ -9,13 +10,6 @@ const memoryPerXmlByte = 3;
 /** The parser scans an unfinished tag or text again with each piece. Excel's longest text has 32,767 characters. */
 const tokenLengthMax = 1_100_000;
 const depthMax = 100;
-
-function encodingOf(bytes: Uint8Array): string {
-  const start = String.fromCharCode(...bytes.subarray(0, 100));
-  if (/^(?:\xff\xfe|<\0)/.test(start)) return "utf-16le";
-  if (/^(?:\xfe\xff|\0<)/.test(start)) return "utf-16be";
-  return /^<\?xml[^>]*encoding=["'](iso-8859-1|windows-125\d)["']/i.exec(start)?.[1] ?? "utf-8";
-}
 
 /** Replaces entities. saxen's own function cuts code points to 16 bits. */
 export const decoded = (xml = ""): string =>
@@ -55,7 +49,7 @@ export async function visit(chunks: Iterable<Uint8Array>, allowance: Allowance, 
     allowance.take(chunk.length * memoryPerXmlByte);
     for (let at = 0; at < chunk.length; at += parsedBytesMax) {
       const bytes = chunk.subarray(at, at + parsedBytesMax);
-      decoder ??= new TextDecoder(encodingOf(bytes));
+      decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true });
       const piece = decoder.decode(bytes, { stream: true });
       tokenLength += piece.length;
       if (tokenLength > tokenLengthMax) throw new Error("a tag or text has no end");

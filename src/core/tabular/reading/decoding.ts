@@ -1,55 +1,27 @@
-/** The text of a file whose encoding nobody states. */
-import { isError } from "../../base/mod.ts";
-import { type FileBytes, InvalidFileError, type Work } from "./lines.ts";
-
-/** Returns the kind of UTF-16 that a byte order mark or the zeros in Latin text show, or null. */
-function utf16Of(bytes: FileBytes): string | null {
-  const start = bytes.subarray(0, 1000);
-  if (start[0] === 0xff && start[1] === 0xfe) return "utf-16le";
-  if (start[0] === 0xfe && start[1] === 0xff) return "utf-16be";
-  const zerosAt = (parity: number): number => start.filter((byte, at) => byte === 0 && at % 2 === parity).length;
-  const [even, odd] = [zerosAt(0), zerosAt(1)];
-  if (Math.max(even, odd) <= start.length / 4 || Math.min(even, odd) > start.length / 20) return null;
-  return odd > even ? "utf-16le" : "utf-16be";
-}
+/** The text of a file. */
+import { encodingOf } from "../../base/mod.ts";
+import { type FileBytes, InvalidFileError } from "./lines.ts";
 
 const pieceBytes = 64 * 1024;
 
-/** Yields the text of bytes in pieces, without a byte order mark. */
-export function* textPieces(bytes: FileBytes, encoding: string, fatal = false): Generator<string> {
-  const isUtf8 = new TextDecoder(encoding).encoding === "utf-8";
-  const decoder = new TextDecoder(encoding, { fatal, ignoreBOM: isUtf8 });
-  for (let at = 0; at < bytes.length;) {
-    const piece = bytes.subarray(at, at + pieceBytes);
-    // UTF-8 is cut between characters, because a decoder is several times slower with `stream`.
-    let end = piece.length;
-    if (isUtf8 && at + end < bytes.length)
-      do end--;
-      while (end > pieceBytes - 4 && (piece[end] ?? 0) >> 6 === 0b10);
-    const text = decoder.decode(piece.subarray(0, end), { stream: !isUtf8 });
-    yield isUtf8 && at === 0 ? text.replace(/^\ufeff/, "") : text;
-    at += end;
+/** Yields the text of bytes in pieces, without a byte order mark. Throws at the first invalid byte. */
+export function* textPieces(bytes: FileBytes, encoding: string): Generator<string> {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  try {
+    for (let at = 0; at < bytes.length; at += pieceBytes)
+      yield decoder.decode(bytes.subarray(at, at + pieceBytes), { stream: true });
+    yield decoder.decode();
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    throw new InvalidFileError(
+      `This file is not valid ${encoding}. Save it as “CSV UTF-8”, or choose its encoding: Excel's plain CSV is windows-1252 in western countries.`,
+    );
   }
-  yield decoder.decode();
 }
 
 /** Returns the start of a text, well enough to tell its kind. */
-export const startOf = (bytes: FileBytes, count: number, encoding = utf16Of(bytes) ?? "utf-8"): string =>
-  [...textPieces(bytes.subarray(0, count), encoding)].join("");
-
-/** Finds the encoding. Text without a byte order mark that is neither UTF-16 nor UTF-8 counts as that of a western Windows. */
-export function* guessEncoding(bytes: FileBytes): Work<string> {
-  const utf16 = utf16Of(bytes);
-  if (utf16 !== null) return utf16;
-  if (bytes.subarray(0, 3).join() === "239,187,191") return "utf-8";
-  try {
-    for (const _ of textPieces(bytes, "utf-8", true)) yield;
-    return "utf-8";
-  } catch (error) {
-    if (!(isError(error) && error.name === "TypeError")) throw error;
-    return "windows-1252";
-  }
-}
+export const startOf = (bytes: FileBytes, count: number, encoding = encodingOf(bytes.subarray(0, 3))): string =>
+  new TextDecoder(encoding).decode(bytes.subarray(0, count), { stream: true });
 
 /** Yields the physical lines of a text with their numbers. */
 export function* textLines(pieces: Iterable<string>, lengthMax: number): Generator<readonly [number, string]> {

@@ -1,11 +1,12 @@
 /** From the bytes of a file to its table. Whatever nobody has chosen is guessed. */
 
+import { encodingOf } from "../../base/mod.ts";
 import type { Allowance, Page } from "../excel/mod.ts";
 import { distinctNames } from "../writing/mod.ts";
 import { ColumnTally, type ColumnType, guessMark, KeyTally, type Storage } from "./column-types.ts";
 import { csvLines, hint, type Separator } from "./csv.ts";
 import { type DateOrder, settledOrder } from "./dates.ts";
-import { guessEncoding, startOf, textPieces, withoutLines } from "./decoding.ts";
+import { startOf, textPieces, withoutLines } from "./decoding.ts";
 import {
   columnsMax,
   type Field,
@@ -77,7 +78,7 @@ export interface Reading {
 const unlimited: Allowance = { take: () => undefined, pause: async () => undefined };
 
 /** Opens a file. Throws if it is neither text nor Excel. */
-export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise<Source> {
+export async function sourceOf(bytes: FileBytes, allowance = unlimited, encoding?: string): Promise<Source> {
   const start = String.fromCharCode(...bytes.subarray(0, 16));
   if (start.startsWith("\xd0\xcf\x11\xe0"))
     throw new InvalidFileError("This Excel file has the old .xls format or a password. Save it as .xlsx or CSV.");
@@ -90,10 +91,12 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
   }
   if (start === "SQLite format 3\0")
     throw new InvalidFileError("This file is a SQLite database. Load it with .restore or /db/load.");
-  const text = startOf(bytes, 2000);
+  const text = startOf(bytes, 2000, encoding);
   const controls = text.replace(/[\t\r\n -\uffff]/g, "").length;
   if (start.startsWith("%PDF") || controls > 2 + text.length / 50)
-    throw new InvalidFileError("This file is neither CSV, NDJSON nor Excel.");
+    throw new InvalidFileError(
+      "This file is neither CSV, NDJSON nor Excel. If it is UTF-16 without a byte order mark, choose its encoding.",
+    );
   // A first field such as `<TICKER>` is a name.
   if (/^\s*(?:\[\s*[["\d]|\{\s*\n\s*"|<[?!]|<[a-z](?![^<>]*>"?[,;\t|])(?:[^>]*=|[\s\S]*(?:<\/|\/>)))/i.test(text))
     throw new InvalidFileError(
@@ -118,7 +121,7 @@ function* openSheet(
 ): Work<readonly [Sheet, Choices]> {
   if (isWorkbook(source)) return [yield* sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], choices), {}];
   const bytes = source;
-  const encoding = choices.encoding ?? (choices.isLossless ? "utf-8" : yield* guessEncoding(bytes));
+  const encoding = choices.encoding ?? encodingOf(bytes.subarray(0, 3));
   const start = startOf(bytes, sampleBytes, encoding);
   function* pieces(): Generator<string> {
     for (const piece of withoutLines(textPieces(bytes, encoding), choices.skip ?? 0)) {
@@ -161,7 +164,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   /** Whether the text so far has characters for which every row must be inspected. */
   let isSuspect = false;
   const [sheet, used] = yield* openSheet(source, choices, lengthMax, (piece) => {
-    isSuspect ||= piece.includes("\ufffd") || piece.includes('\\"') || piece.endsWith("\\");
+    isSuspect ||= piece.includes('\\"') || piece.endsWith("\\");
   });
   const tallies: ColumnTally[] = [];
   let tallyCount = 0;
@@ -174,11 +177,9 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   const firstRows: Line[] = [];
   const key = new KeyTally();
   const short = new Occurrences();
-  /** Warns about undecodable bytes in a row, about quotes with backslashes, and about rows that a stray quote has joined. */
+  /** Warns about quotes with backslashes, and about rows that a stray quote has joined. */
   function inspect({ number, fields }: Line): void {
     for (const [place, text] of fields.map(textIn).entries()) {
-      if (text.includes("\ufffd"))
-        tallyAt(place).losses.add(`has bytes that are not valid in ${used.encoding}, as in “{}”.`, number, text);
       if (used.separator !== undefined && !choices.isLossless && /^ *".*\\"/s.test(text))
         tallyAt(place).losses.add(
           "has quotes that are escaped with a backslash, as in “{}”. CSV doubles them, so the outer quotes and the backslashes were kept.",
@@ -261,10 +262,6 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
         `Columns without a name and without values were left out. (${unused.length === 1 ? "1 column, at" : `${unused.length} columns, the first at`} position ${(unused[0] ?? 0) + 1})`,
       rowCount === 0 && "This file has only one line, which was read as the names of the columns.",
       ...short.warning("Some lines have fewer values than there are columns.", "line"),
-      choices.encoding === undefined &&
-        used.encoding === "windows-1252" &&
-        "This file is not in UTF-8. Check letters such as é and ü.",
-      sheet.heads.join().includes("\ufffd") && `The header has bytes that are not valid in ${used.encoding}.`,
       ...stored
         .filter(({ type, place }) => !choices.isLossless || type !== (tallyAt(place).statedType ?? type))
         .flatMap((column) => {
