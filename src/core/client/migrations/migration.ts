@@ -1,18 +1,18 @@
 import { messageOf } from "../../base/mod.ts";
 import { anyCopy, failure, hasCode, type MigrateAllOptions, type Migrated, type MigrationStep } from "../calls/mod.ts";
+import { type KnownStep, knownSteps, labelOf } from "./known-steps.ts";
 import type { Surrounding } from "./orphans.ts";
-import { type KnownStep, labelOf, type Plan, type PlanOptions, planMigration, rowOf, startsOver } from "./plan.ts";
+import { type Plan, type PlanOptions, planMigration, rowOf, startsOver } from "./plan.ts";
 import {
   countingStatements,
   guardStatements,
-  hashOfTokens,
   type MigrationState,
   type RecordedStep,
   readState,
   recordStatements,
   stampOf,
 } from "./record.ts";
-import { type ParsedStep, parseStep, withSemicolons } from "./steps.ts";
+import { type ParsedStep, parseStep } from "./steps.ts";
 import type { MigrationTarget } from "./target.ts";
 import { otherToolRefusal } from "./tools.ts";
 import { droppingViews } from "./traces.ts";
@@ -31,20 +31,6 @@ const commandOptions = ["countedNames", "dryRun", "onPlan"];
 const attemptsMax = 3;
 /** The guard makes it safe to repeat a step after these errors. */
 const transientCodes = ["OUTCOME_UNKNOWN", "UNAVAILABLE", "SQLITE_BUSY"];
-
-function knownSteps(steps: readonly MigrationStep[]): readonly KnownStep[] {
-  const expected = "the steps must be an array of strings with SQL, or of { name, sql } with different names";
-  if (!Array.isArray(steps)) throw failure("ARGS_INVALID", expected);
-  const names = new Set<string | null>();
-  return Array.from(steps, (given: MigrationStep, at) => {
-    const step = typeof given === "string" ? { name: null, sql: given } : { ...given };
-    const hasOwnName = typeof step.name === "string" && /^[^\0]+$/.test(step.name) && !names.has(step.name);
-    if (typeof given !== "string" && !(hasOwnName && typeof step.sql === "string"))
-      throw failure("ARGS_INVALID", expected);
-    names.add(step.name);
-    return { ...step, number: at + 1, hash: hashOfTokens(withSemicolons(step.sql)) };
-  });
-}
 
 function checkOptions(options: RunnerOptions, names: readonly string[], stepCount: number): void {
   // A misspelled `prefix` would migrate every database.

@@ -5,7 +5,7 @@
  */
 import { hexOf } from "../../base/mod.ts";
 import { stemOf } from "./journals.ts";
-import { type KnownStep, labelOf } from "./plan.ts";
+import { type KnownStep, labelOf } from "./known-steps.ts";
 import { type MigrationTarget, readRows } from "./target.ts";
 
 export const ormTables = ["__drizzle_migrations", "_prisma_migrations"];

@@ -5,21 +5,8 @@
  * a pending step may contain it, as after a squash. Only steps that the version counts and the record lacks are trusted by position.
  */
 import type { MigrateOptions } from "../calls/mod.ts";
+import { type KnownStep, labelOf } from "./known-steps.ts";
 import { hashOfTokens, type MigrationState, type RecordedStep } from "./record.ts";
-
-export interface KnownStep {
-  /** Its position among the given steps, counted from 1. */
-  readonly number: number;
-  readonly name: string | null;
-  readonly sql: string;
-  readonly hash: string;
-  /** Whether new steps may be placed before it. */
-  readonly isUnordered?: boolean | undefined;
-  /** The time in Drizzle's journal. */
-  readonly createdMs?: number | undefined;
-  /** Why it can't run. */
-  readonly refusal?: string | undefined;
-}
 
 export interface PlanOptions extends Pick<MigrateOptions, "baseline" | "outOfOrder" | "allowAhead" | "repair"> {
   /** The files as quolite 0.5.0 counted them, in another order or with some that are no steps. Default: the steps. */
@@ -38,7 +25,6 @@ export type Plan = { readonly applied: Applied; readonly warnings: readonly stri
 type Pairs = ReadonlyMap<RecordedStep, KnownStep>;
 
 export const rowOf = ({ name, hash }: KnownStep): RecordedStep => ({ name, hash, editedHash: null });
-export const labelOf = ({ name, number }: KnownStep): string => name ?? `step ${number}`;
 
 const hasSameSql = (row: RecordedStep, { hash }: KnownStep): boolean => row.hash === hash || row.editedHash === hash;
 const withRows = (steps: readonly KnownStep[]): Applied => new Map(steps.map((step) => [step, rowOf(step)]));

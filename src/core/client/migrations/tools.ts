@@ -5,8 +5,8 @@
  */
 import { codeOf, foldCase } from "../../sql/words/mod.ts";
 import { baseNameOf, type Journal, type JournalEntry, readJournals, readTables, stemOf } from "./journals.ts";
+import { type KnownStep, labelOf } from "./known-steps.ts";
 import { compareWithOrm, type OrmComparison, ormTables, type State } from "./orm-journals.ts";
-import { type KnownStep, labelOf } from "./plan.ts";
 import type { MigrationTarget } from "./target.ts";
 import { readTraces } from "./traces.ts";
 
