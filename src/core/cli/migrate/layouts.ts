@@ -23,13 +23,11 @@ export interface Layout {
   readonly skipReason: string;
   /** The files that are left out only because their names suggest that they undo a step. */
   readonly presumedUndo?: readonly string[];
-  /** What releases without a record took for the steps, if that can differ. */
-  readonly countedNames?: readonly string[];
   /** The time by which Drizzle knows each file. */
   readonly createdMs?: ReadonlyMap<string, number>;
 }
 
-const { prisma, diesel, golangMigrate } = conventions;
+const { prisma, diesel } = conventions;
 const journalName = "meta/_journal.json";
 const searchDepthMax = 4;
 
@@ -74,8 +72,6 @@ function nestedLayout(files: Reader, dir: string, strays: readonly string[]): La
   const telling = strays.length === 0 ? all : all.filter(isNumbered);
   const file = [prisma.nestedFile, diesel.nestedFile].find((file) => telling.some((name) => has(name, file)));
   if (file === undefined) return null;
-  // 0.5.0 didn't know Diesel's layout, and took numbered files beside it for the steps.
-  if (file === diesel.nestedFile && strays.some(isNumbered)) return null;
   // A numbered directory without its file is a step that got lost.
   const steps = all.filter((name) => isNumbered(name) || has(name, file));
   // The tools that generate such directories ignore stray files. In a home-made one, a numbered file is probably a step.
@@ -111,7 +107,6 @@ function flatLayout(files: Reader, dir: string, all: readonly string[]): Layout 
     names: sortedByNumbers(names, isFlyway(names) ? flywayKey : undefined),
     skipReason: "it is in a subdirectory",
     presumedUndo: [...undoing].filter((name) => !isCertainUndo(name, names)),
-    countedNames: sortedByNumbers(scripts.filter((name) => !golangMigrate.undoFile.test(name))),
   };
 }
 

@@ -23,7 +23,7 @@ const examplesMax = 5;
 export async function migrateDirectory(
   ports: Ports,
   db: Database,
-  { steps, warnings, countedNames }: Directory,
+  { steps, warnings }: Directory,
   job: MigrationJob,
 ): Promise<0 | 1> {
   const { process: system } = ports;
@@ -36,7 +36,6 @@ export async function migrateDirectory(
   let pending = 0;
   const options: RunnerOptions = {
     ...job.options,
-    countedNames,
     onWarning,
     onPlan: (plan) => {
       visited++;

@@ -14,7 +14,6 @@ export interface UpSection {
   readonly warnings: readonly string[];
   /** The convention whose markers the file has. */
   readonly convention: Convention | undefined;
-  readonly hasDown: boolean;
 }
 
 export function upSection(file: string): UpSection {
@@ -26,7 +25,7 @@ export function upSection(file: string): UpSection {
   const refusal =
     markerRefusal(text, markers, convention, sql) ?? (convention ? directiveRefusal(sql, convention) : null);
   const warnings = markerWarnings(text, markers, sql);
-  return { sql, refusal, warnings, convention, hasDown: [...markers.values()].includes("down") };
+  return { sql, refusal, warnings, convention };
 }
 
 function withoutDown(text: string, markers: Markers, convention: Convention | undefined): string {

@@ -1,5 +1,5 @@
 import { readScript, withLineFeeds } from "../shell/mod.ts";
-import { type Convention, conventions } from "./conventions.ts";
+import { conventions } from "./conventions.ts";
 import { isFlyway, isSqlFile, seeminglyUndone } from "./file-names.ts";
 import { type Layout, layoutOf, type Reader, sqlFilesBelow } from "./layouts.ts";
 import { linesWithSql, type UpSection, upSection } from "./sections.ts";
@@ -21,8 +21,6 @@ export interface DirectoryStep {
 export interface Directory {
   readonly steps: readonly DirectoryStep[];
   readonly warnings: readonly string[];
-  /** The files that `user_version` counts in a database without a record, in order. */
-  readonly countedNames: readonly string[];
 }
 
 /** Reads the steps of a migration from a directory, in order. Throws an error for the user. */
@@ -53,17 +51,8 @@ export function readDirectory(files: Reader, dir: string): Directory {
     const createdMs = layout.createdMs?.get(name);
     steps.push({ name, sql, createdMs, ...(isUnordered && { isUnordered }), ...(refusal && { refusal }) });
   }
-  const wasRefused = read.some(({ convention, hasDown }) => hasDown && formerlyRefused.has(convention));
-  const countedNames = (wasRefused ? undefined : layout.countedNames) ?? steps.map(({ name }) => name);
-  return { steps, warnings: [...warnings, ...skipped], countedNames };
+  return { steps, warnings: [...warnings, ...skipped] };
 }
-
-/** Releases without a record refused the down sections of these tools, so they never counted such a directory. */
-const formerlyRefused = new Set<Convention | undefined>([
-  conventions.goose,
-  conventions.sqlMigrate,
-  conventions.dbmate,
-]);
 
 interface StepFile extends Partial<UpSection> {
   readonly name: string;

@@ -58,7 +58,7 @@ const journal = { "meta/_journal.json": '\ufeff{"entries":[{"tag":"1_b"},{"tag":
 test.each<[string, string, Texts]>([
   ["1_b.sql 1_a.sql", "stray.sql", journal],
   ["20250101000000_a/migration.sql", "0000_old.sql 20250101000000_a/extra.sql", {}],
-  ["1.sql", "2/up.sql 20170101000000_a/up.sql", {}],
+  ["20170101000000_a/up.sql", "1.sql", {}],
   ["1_a/up.sql", "schema.sql", {}],
   ["1.sql", "2024/01/2.sql old/up.sql", {}],
   ["V1__a.sql V2__b.sql afterMigrate.sql", "B2__all.sql afterMigrateError.sql beforeClean__a.sql", {}],
@@ -77,15 +77,6 @@ test("a subdirectory gets one warning, and so does a placeholder", () => {
     `V1__a.sql: Flyway's placeholder \${owner} is not substituted`,
     "old/1.sql is skipped (like 1 more in old), because it is in a subdirectory",
   ]);
-});
-
-test("the files are also listed as 0.5.0 counted them", () => {
-  expect(read("V1__a.sql V1.1__b.sql U1__a.sql R__c.sql V1__a.down.sql")).toMatchObject({
-    steps: [{ name: "V1__a.sql" }, { name: "V1.1__b.sql" }, { name: "R__c.sql", isUnordered: true }],
-    countedNames: ["R__c.sql", "U1__a.sql", "V1.1__b.sql", "V1__a.sql"],
-  });
-  const goose = { "1_a.sql": "-- +goose Up\n-- +goose Down", "2_b.go": "goose.AddMigration(up, down)" };
-  expect(read("1_a.sql 2_b.go", goose).countedNames).toEqual(["1_a.sql", "2_b.go"]);
 });
 
 test.each([
@@ -124,6 +115,7 @@ test("a directory whose steps are unclear is refused", () => {
   expect(() => readDirectory(files, import.meta.filename)).toThrow("is a file");
   expect(() => read("README.md sqlite/1.sql")).toThrow("found none; sqlite/1.sql is skipped");
   expect(() => read("1.sql 2/migration.sql")).toThrow("found both: move 1.sql");
+  expect(() => read("1.sql 2/up.sql")).toThrow("found both: move 1.sql");
   expect(() => read("1/notes.txt 2/migration.sql")).toThrow("1/migration.sql is missing");
   expect(() => read("meta/_journal.json 1_a.sql", journal)).toThrow("1_b.sql is missing");
   expect(() => read("meta/_journal.json")).toThrow("expected Drizzle's list of entries");
