@@ -38,6 +38,7 @@ export {
   type Verified,
 } from "./errors.ts";
 export { expandEnv } from "./expand-env.ts";
+export { foreignFileError } from "./foreign-file.ts";
 export { friendlySize } from "./friendly-size.ts";
 export {
   cacheOwners,
@@ -82,7 +83,7 @@ export {
   type TableRules,
   tableActions,
 } from "./table-rules.ts";
-export { encodingOf } from "./text-decoder.ts";
+export { encodingOf, isBinary } from "./text-decoder.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { Turnover } from "./turnover.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";

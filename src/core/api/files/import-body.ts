@@ -19,7 +19,6 @@ import {
   textError,
   unpack,
   withImportKey,
-  wrappedFileError,
 } from "../http/mod.ts";
 import { ImportAbort, ImportBudget } from "./import-budget.ts";
 import { choicesOf, pageOf } from "./import-options.ts";
@@ -50,10 +49,9 @@ async function store(
 ): Promise<ApiResponse> {
   const { config, parameters } = context;
   const table = query.get("table") ?? "";
-  const head = file.subarray(0, 512);
-  const wrapped = head[0] === 0x50 && head[1] === 0x4b ? null : wrappedFileError(head);
-  if (wrapped !== null) return textError(400, wrapped);
-  const source = choices.isLossless ? file : await sourceOf(file, budget, choices.encoding);
+  const source = await sourceOf(file, budget);
+  if (choices.isLossless && source !== file)
+    throw new InvalidFileError("This is an Excel file, so leave out lossless.");
   const { page, remarks } = pageOf(source, query.get("sheet"));
   const writer = new TableWriter(config, budget, requests);
   const lengthMax = Math.floor(config.bodyBytesMax / linesInBodyLeast);

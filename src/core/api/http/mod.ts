@@ -63,4 +63,3 @@ export {
 } from "./statements.ts";
 export type { Target } from "./target.ts";
 export { strayDatabaseWord } from "./unknown-parameters.ts";
-export { wrappedFileError } from "./wrapped-file.ts";

@@ -1,6 +1,6 @@
 /** Routes for the database as a whole: backups, loads and checkpoints. */
 
-import { done, failed, isBytes, messageOf, type Outcome, protocolTexts } from "../../base/mod.ts";
+import { done, failed, foreignFileError, isBytes, messageOf, type Outcome, protocolTexts } from "../../base/mod.ts";
 import { gzip, peek, reported } from "../../base/streams/mod.ts";
 import { choiceOf, kindOf, splitLoadWarning, unavailable, utf16Of } from "../../sql/results/mod.ts";
 import {
@@ -25,7 +25,6 @@ import {
   untilRevoked,
   useStream,
   withIdempotencyKey,
-  wrappedFileError,
   writeJson,
 } from "../http/mod.ts";
 import { loadWarning, needsCheck } from "./load-warning.ts";
@@ -105,9 +104,9 @@ export const load: ApiHandler = async (c) => {
 async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacked): Promise<Response> {
   const { config, bodyMemory } = c.var;
   const isFile = head.length >= headBytes && beginsAsSqlite(head);
-  const wrapped = isFile ? null : wrappedFileError(head);
+  const foreign = isFile ? null : foreignFileError(head);
   const refusal =
-    wrapped === null ? (defaultRefusal(c, !isFile) ?? (isFile ? keyRefusal(c) : null)) : textError(400, wrapped);
+    foreign === null ? (defaultRefusal(c, !isFile) ?? (isFile ? keyRefusal(c) : null)) : textError(400, foreign);
   if (refusal !== null) {
     body.cancel().catch(() => undefined);
     return send(c, refusal);
@@ -219,8 +218,8 @@ async function bootFile(c: ApiContext, { head, body }: Unpacked): Promise<Respon
   if (head.length < bootHeadBytes) return send(c, textError(400, `invalid SQLite data: only ${head.length} bytes`));
   if (!beginsAsSqlite(head)) {
     body.cancel().catch(() => undefined);
-    const wrapped = wrappedFileError(head);
-    return send(c, textError(400, `invalid SQLite data${wrapped === null ? "" : `: ${wrapped}`}`));
+    const foreign = foreignFileError(head);
+    return send(c, textError(400, `invalid SQLite data${foreign === null ? "" : `: ${foreign}`}`));
   }
   const reply = await service.boot(body, caller);
   if (reply.type === "done") return c.body(null, 200, fileWarning(reply.warning));

@@ -1,12 +1,12 @@
 /** From the bytes of a file to its table. Whatever nobody has chosen is guessed. */
 
-import { encodingOf } from "../../base/mod.ts";
+import { encodingOf, foreignFileError } from "../../base/mod.ts";
 import type { Allowance, Page } from "../excel/mod.ts";
 import { distinctNames } from "../writing/mod.ts";
 import { ColumnTally, type ColumnType, guessMark, KeyTally, type Storage } from "./column-types.ts";
 import { csvLines, hint, type Separator } from "./csv.ts";
 import { type DateOrder, settledOrder } from "./dates.ts";
-import { startOf, textPieces, withoutLines } from "./decoding.ts";
+import { expectText, startOf, textPieces, withoutLines } from "./decoding.ts";
 import {
   columnsMax,
   type Field,
@@ -77,8 +77,8 @@ export interface Reading {
 
 const unlimited: Allowance = { take: () => undefined, pause: async () => undefined };
 
-/** Opens a file. Throws if it is neither text nor Excel. */
-export async function sourceOf(bytes: FileBytes, allowance = unlimited, encoding?: string): Promise<Source> {
+/** Opens a file. Throws if it has a known format that holds no table. */
+export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise<Source> {
   const start = String.fromCharCode(...bytes.subarray(0, 16));
   if (start.startsWith("\xd0\xcf\x11\xe0"))
     throw new InvalidFileError("This Excel file has the old .xls format or a password. Save it as .xlsx or CSV.");
@@ -86,17 +86,16 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited, encoding
     const { readExcel } = await import("../excel/mod.ts");
     return readExcel(bytes, allowance).catch((error: unknown) => {
       if (error instanceof InvalidFileError) throw error;
-      throw new InvalidFileError("This file is damaged, or is not an Excel workbook. Save it as .xlsx or CSV.");
+      throw new InvalidFileError(
+        "This file is damaged, or is a zip archive but not an Excel workbook. Unpack it, or save it as .xlsx or CSV.",
+      );
     });
   }
   if (start === "SQLite format 3\0")
     throw new InvalidFileError("This file is a SQLite database. Load it with .restore or /db/load.");
-  const text = startOf(bytes, 2000, encoding);
-  const controls = text.replace(/[\t\r\n -\uffff]/g, "").length;
-  if (start.startsWith("%PDF") || controls > 2 + text.length / 50)
-    throw new InvalidFileError(
-      "This file is neither CSV, NDJSON nor Excel. If it is UTF-16 without a byte order mark, choose its encoding.",
-    );
+  const foreign = foreignFileError(bytes.subarray(0, 512));
+  if (foreign !== null) throw new InvalidFileError(foreign);
+  const text = startOf(bytes, 2000);
   // A first field such as `<TICKER>` is a name.
   if (/^\s*(?:\[\s*[["\d]|\{\s*\n\s*"|<[?!]|<[a-z](?![^<>]*>"?[,;\t|])(?:[^>]*=|[\s\S]*(?:<\/|\/>)))/i.test(text))
     throw new InvalidFileError(
@@ -122,6 +121,7 @@ function* openSheet(
   if (isWorkbook(source)) return [yield* sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], choices), {}];
   const bytes = source;
   const encoding = choices.encoding ?? encodingOf(bytes.subarray(0, 3));
+  if (!choices.isLossless) expectText(bytes, encoding);
   const start = startOf(bytes, sampleBytes, encoding);
   function* pieces(): Generator<string> {
     for (const piece of withoutLines(textPieces(bytes, encoding), choices.skip ?? 0)) {
