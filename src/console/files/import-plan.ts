@@ -16,8 +16,10 @@ export const storedColumns = ({ columns }: Table): Table["columns"] =>
   columns.filter(({ isGenerated }) => !isGenerated);
 
 /** Returns the plan for an existing table, or why the file doesn't fit it. */
-export const planInto = (table: Table, reading: Reading): Plan | string =>
-  orFault(() => planFor(reading, table.name, storedColumns(table)));
+export function planInto({ name, columns, rowid }: Table, reading: Reading): Plan | string {
+  const existing = columns.map((column) => (column.name === rowid ? { ...column, defaultSql: null } : column));
+  return orFault(() => planFor(reading, name, existing));
+}
 
 /** Returns the name under which each column of a file is stored. Null: it is left out. One that fits nowhere keeps its own. */
 export function targetsOf(whole: Reading, named: Reading, table: Table | undefined): readonly (string | null)[] {

@@ -68,15 +68,20 @@ export class TableWriter {
 
   /** Returns the columns of a table, or none if it is missing. Later statements suit that table's foreign keys. */
   async columnsOf(table: string): Promise<readonly TableColumn[]> {
+    const name = literal(table);
+    // A primary key without an index is the rowid.
+    const isRowid = `pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(${name}) WHERE origin = 'pk')`;
     const rows = await this.#requests.read(
-      `SELECT name, type, CAST("notnull" AS TEXT), CAST(pk AS TEXT) FROM pragma_table_info(${literal(table)})`,
+      `SELECT name, type, "notnull", pk, hidden, iif(${isRowid}, NULL, dflt_value) FROM pragma_table_xinfo(${name}) WHERE hidden != 1`,
     );
     this.#references = rows.length === 0 ? noReferences : await referencesOf(table, this.#requests);
-    return rows.map(([name = "", type = "", notNull, key]) => ({
+    return rows.map(([name = "", type = "", notNull, key, hidden, defaultSql]) => ({
       name,
       type,
       isRequired: notNull === "1",
       isKey: key === "1",
+      isGenerated: hidden !== "0",
+      defaultSql: defaultSql || null,
     }));
   }
 

@@ -56,6 +56,11 @@ export class MemberScanner {
     return "pause";
   }
 
+  /** The word at which `next` has failed, if it is one that Python and others write for a number that isn't finite. */
+  get nonFinite(): string | undefined {
+    return /^[+-]?(?:nan|inf(?:inity)?)\b/i.exec(this.#text.slice(this.#at))?.[0];
+  }
+
   #readToken(code: number): void {
     const closing = this.#closing;
     const expected = this.#expected;

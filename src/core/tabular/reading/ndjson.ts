@@ -2,12 +2,15 @@
 import { bytesOf, hexOf } from "../writing/mod.ts";
 import { textLines } from "./decoding.ts";
 import { MemberScanner } from "./json-members.ts";
-import { columnsMax, InvalidFileError, type Sheet, type TypedField } from "./lines.ts";
+import { columnsMax, type Field, InvalidFileError, type Sheet, type TypedField } from "./lines.ts";
 import { typeOfNumber } from "./numbers.ts";
-import { Occurrences, Warnings } from "./warnings.ts";
+import { Occurrences } from "./warnings.ts";
 
 /** Stands for a name that an object lacks. It is compared by identity, so an explicit null is another object. */
 const absent: TypedField = { type: null, text: "" };
+
+/** Returns whether an object lacks the key of a field. A row has no field for the keys that only later rows have. */
+export const isAbsent = (field: Field | undefined): boolean => (field ?? absent) === absent;
 
 /** Returns the JSON text of a value as a field. Objects and arrays stay JSON. */
 function fieldOf(text: string, isLossless: boolean): TypedField {
@@ -29,8 +32,11 @@ function nextField(
     const member = members.next();
     return member === null || member === "pause" ? member : [member[0], fieldOf(member[1], isLossless)];
   } catch {
+    const { nonFinite } = members;
     throw new InvalidFileError(
-      `Line ${number} is not a JSON object. Expected a whole object on each line, or an array of objects.`,
+      nonFinite === undefined
+        ? `Line ${number} is not a JSON object. Expected a whole object on each line, or an array of objects.`
+        : `Line ${number} has ${nonFinite}, which JSON doesn't allow. Write null or a string instead.`,
     );
   }
 }
@@ -80,17 +86,23 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
 }
 
 /** Returns the table with a column for each name that any line has. */
-export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthMax: number, isLossless = false): Sheet {
+export function jsonSheet(
+  pieces: () => Iterable<string>,
+  start: string,
+  lengthMax: number,
+  isLossless = false,
+): Sheet & { readonly hasKeys: true } {
   const objectsOf = arrayStart.test(start) ? arrayItems : textLines;
   const heads: string[] = [];
   const places = new Map<string, number>();
-  let [skipped, losses] = [new Occurrences(), new Warnings()];
+  let skipped = new Occurrences();
   return {
     heads,
     hasHead: true,
-    remarks: () => [...skipped.warning("Left out: {}", "line"), ...losses.list()],
+    hasKeys: true,
+    remarks: () => skipped.warning("Left out: {}", "line"),
     *rows() {
-      [skipped, losses] = [new Occurrences(), new Warnings()];
+      skipped = new Occurrences();
       for (const [number, text] of objectsOf(pieces(), lengthMax)) {
         if (text.trim() === "" || isAside.test(text)) {
           if (text.trim() !== "") skipped.add(number, text);
@@ -110,10 +122,14 @@ export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthM
           const place = places.get(name) ?? heads.push(name.replaceAll("\0", "")) - 1;
           if (place >= columnsMax) throw new InvalidFileError(`Line ${number} makes more than ${columnsMax} columns.`);
           places.set(name, place);
-          if ((fields[place] ?? absent) !== absent)
-            losses.add(`${name} occurs more than once in an object, so only its last value is kept.`, number, "");
+          if (!isAbsent(fields[place]))
+            throw new InvalidFileError(
+              `Line ${number} has the key “${name.slice(0, 80)}” twice. Remove or rename one.`,
+            );
           if (!name.isWellFormed() || !field.text.isWellFormed())
-            losses.add(`${name} has unpaired Unicode surrogates, which become U+FFFD.`, number, "");
+            throw new InvalidFileError(
+              `Line ${number} has half of a Unicode surrogate pair, such as \\ud83d, which is no character. Remove it.`,
+            );
           fields[place] = field;
         }
         yield { number, fields };

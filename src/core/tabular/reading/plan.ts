@@ -4,6 +4,7 @@ import { isMissing } from "./column-types.ts";
 import { dateIn } from "./dates.ts";
 import { type Field, InvalidFileError, type Line, textIn } from "./lines.ts";
 import { isBlobText } from "./lossless.ts";
+import { isAbsent } from "./ndjson.ts";
 import { type DecimalMark, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
 
@@ -11,6 +12,8 @@ import type { Column, Reading } from "./reading.ts";
 interface TargetColumn extends Column {
   /** Whether an empty text stays one, because the column takes no NULL. */
   readonly isRequired?: boolean;
+  /** The SQL for the value of a JSON object that lacks the key. Without it, that is NULL. */
+  readonly absentSql?: string | undefined;
 }
 
 /** A reading with all choices that its import needs. */
@@ -25,14 +28,28 @@ export interface TableColumn {
   readonly type: string;
   readonly isRequired: boolean;
   readonly isKey: boolean;
+  readonly isGenerated: boolean;
+  /** The DEFAULT as the definition spells it. Null for the rowid, whose DEFAULT SQLite ignores. */
+  readonly defaultSql: string | null;
+}
+
+/** Returns a DEFAULT as an expression. As a default, a name stands for its own text, and the definition may end with a comment. */
+function expressionOf(defaultSql: string): string {
+  const isName = /^(?!(?:null|true|false|current_(?:date|time|timestamp))$)[a-z_\x80-\uffff][\w$\x80-\uffff]*$/i;
+  if (isName.test(defaultSql)) return literal(defaultSql);
+  const [, quote = "", name] = /^(["`[])(.*)["`\]]$/s.exec(defaultSql) ?? [];
+  return name === undefined
+    ? `(${defaultSql}\n)`
+    : literal(quote === "[" ? name : name.replaceAll(quote + quote, quote));
 }
 
 /** Returns a field as SQL. An empty one is NULL. In a column of numbers, money loses its sign of currency, and other texts stay. */
 export function fieldSql(
   field: Field | undefined,
-  { type, dates, isRequired, guardedFor }: TargetColumn,
+  { type, dates, isRequired, guardedFor, absentSql }: TargetColumn,
   mark: DecimalMark,
 ): string {
+  if (absentSql !== undefined && isAbsent(field)) return absentSql;
   if (typeof field === "object" && (field.raw === undefined || (type === "TEXT" && dates === null)))
     return field.type === null
       ? "NULL"
@@ -73,12 +90,13 @@ export function planFor(
   existing: readonly TableColumn[],
 ): Plan {
   const listed = existing
-    .map(({ name }) => name)
+    .map(({ name, isGenerated }) => (isGenerated ? `${name} (generated)` : name))
     .join(", ")
     .slice(0, 500);
   const hasNames = sheet.hasHead || used.columns !== undefined;
   const width = (columns.at(-1)?.place ?? 0) + 1;
-  const inOrder = width < existing.length && existing[0]?.isKey === true ? existing.slice(1) : existing;
+  const stored = existing.filter(({ isGenerated }) => !isGenerated);
+  const inOrder = width < stored.length && stored[0]?.isKey === true ? stored.slice(1) : stored;
   if (!hasNames && width !== inOrder.length)
     throw new InvalidFileError(`This file has ${width} columns without names, but ${table} has these: ${listed}.`);
   const byName = new Map([
@@ -94,12 +112,17 @@ export function planFor(
       throw new InvalidFileError(
         `${table} has no column for “${column.name.slice(0, 80)}”. Its columns are ${listed}. If the first row has values, choose no header.`,
       );
+    if (own.isGenerated)
+      throw new InvalidFileError(
+        `${own.name} is a generated column of ${table}, so it takes no values. Leave it out with the option columns.`,
+      );
     taken.add(own);
     const affinity = affinityOf(own.type);
     const type =
       affinity === "BLOB" ? (column.hasBlobs ? "BLOB" : column.type) : affinity === "NUMERIC" ? "INTEGER" : affinity;
     const takesText = affinity === "NUMERIC" && !/NUM|DEC|MONEY/i.test(own.type);
-    return { ...column, name: own.name, type, takesText, isRequired: own.isRequired };
+    const absentSql = "hasKeys" in sheet && own.defaultSql !== null ? expressionOf(own.defaultSql) : undefined;
+    return { ...column, name: own.name, type, takesText, isRequired: own.isRequired, absentSql };
   });
   return { sheet, mark, table, columns: matched, remarks: remarksFor(matched) };
 }

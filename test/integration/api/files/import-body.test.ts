@@ -23,7 +23,7 @@ test("importing a gzipped CSV file creates a table, and the response lists the i
     "Code;Price;Day;Note\r\n0123;1.234,5;31.01.2026;5 \x80\r\n456;7;01.02.2026;x'00'\r\n",
     "latin1",
   );
-  expect(JSON.parse((await post("table=my%20prices", gzipSync(file))).slice(4))).toEqual({
+  expect(JSON.parse((await post("table=my%20prices&encoding=windows-1252", gzipSync(file))).slice(4))).toEqual({
     table: "my prices",
     created: true,
     rows: 2,
@@ -35,7 +35,6 @@ test("importing a gzipped CSV file creates a table, and the response lists the i
       { name: "Note", type: "TEXT" },
     ],
     warnings: [
-      "This file is not in UTF-8. Check letters such as é and ü.",
       "Price has numbers such as “1.234,5”, whose grouping marks were removed. (1 value, at line 2)",
       "Day has dates: 31.01.2026 becomes 2026-01-31. (2 values, the first at line 2)",
     ],
@@ -149,10 +148,13 @@ describe("importing a file larger than the request body limit", async () => {
   const tables = async (): Promise<unknown[]> =>
     (await small.query("SELECT name FROM sqlite_schema")).map(({ name }) => name);
 
-  test("a staged import infers types and encoding from the whole file, and drops stale staging tables", async () => {
+  test("a staged import infers types from the whole file, and drops stale staging tables", async () => {
     await small.exec("CREATE TABLE _quolite_import_1700000000000_0123abcd (line)");
     const file = Buffer.from(`code,name\n${rows}0123,caf\xe9\n`, "latin1");
-    expect(await small.import("big", file)).toMatchObject({ created: true, rows: 10_001 });
+    expect(await small.import("big", file, { encoding: "windows-1252" })).toMatchObject({
+      created: true,
+      rows: 10_001,
+    });
     expect((await small.query("SELECT * FROM big WHERE id % 5000 = 1")).map(Object.values)).toEqual([
       [1, "1", "name 0"],
       [5001, "5001", "name 5000"],
@@ -219,6 +221,12 @@ test.each<[string, () => string | Uint8Array, string]>([
   ["table=no&encoding=klingon", () => "a\n1\n", "encoding must be"],
   ["table=sqlite_no", () => "a\n1\n", "object name reserved for internal use"],
   ["table=no", () => "", "This file is empty."],
+  ["table=no", () => Buffer.from(`id,name\n${numbered(9000)}1,caf\xe9\n`, "latin1"), "Line 9002 is not valid UTF-8."],
+  ["table=no", () => '{"a":1}\n{"a": NaN}', "Line 2 has NaN, which JSON doesn't allow."],
+  ["table=no", () => '[{"a":[1,-Infinity]}]', "Line 1 has -Infinity, which JSON doesn't allow."],
+  ["table=no", () => '{"a":null,"\\u0061":2}', "Line 1 has the key “a” twice."],
+  ["table=no", () => '{"a":"\\ud83c\\udf75"}\n{"a":"\\ud800"}', "Line 2 has half of a Unicode surrogate pair"],
+  ["table=no&lossless", () => workbook(1), "This is an Excel file, so leave out lossless."],
   ["table=no", () => `id,name\n${numbered(9000)}1,2,3\n`, "Line 9002 has 3 values for 2 columns."],
   ["table=no", () => `id,name\n1,"open\n${numbered(50_000)}`, "Line 2 has more than 250000 characters."],
   ["table=no", () => '--x\r\nContent-Disposition: form-data; name="f"\r\n', "the body is a form"],

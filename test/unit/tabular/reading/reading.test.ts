@@ -78,7 +78,7 @@ describe("a CSV file", () => {
         try {
           imported(text);
         } catch (error) {
-          expect(String(error)).toMatch(/^Error: (?:This file is empty|The quote in line|Line \d+ has)/);
+          expect(String(error)).toMatch(/^Error: (?:This file is (?:empty|neither)|The quote in line|Line \d+ has)/);
         }
       }),
     );
@@ -218,14 +218,6 @@ describe("a CSV file", () => {
     expect([columns.map(({ name }) => name).join(" "), rowCount]).toEqual([names, rows]);
   });
 
-  test("a CSV file with a byte order mark is read as UTF-8 despite an invalid byte, whose line is reported", () => {
-    const { columns, remarks } = readingOf(Buffer.from("\xef\xbb\xbfname\nZo\xc3\xab\nCaf\xe9\n", "latin1"));
-    expect([columns[0]?.name, ...remarks]).toEqual([
-      "name",
-      "name has bytes that are not valid in utf-8, as in “Caf\ufffd”. (1 value, at line 3)",
-    ]);
-  });
-
   test("a CSV import generates column names for missing and duplicate headers", () => {
     expect(imported("id,ID,,order\n1,2,3,4\n1,2,3,4")[0]).toBe(
       'id INTEGER, ID_2 INTEGER, column_3 INTEGER, "order" INTEGER',
@@ -245,22 +237,13 @@ describe("a CSV file", () => {
   test("a CSV import detects the comma separator even if a text column contains semicolons", () => {
     expect(readingOf(Buffer.from("a,b\n1,x; y\n2,z\n")).used.separator).toBe(",");
   });
-
-  test.each([
-    ["utf-8", Buffer.from("\ufeffcafé,1")],
-    ["utf-16le", Buffer.from("\ufeffcafé,1", "utf16le")],
-    ["utf-16be", Buffer.from("café,1", "utf16le").swap16()],
-    ["windows-1252", Buffer.from("café,1", "latin1")],
-  ])("a CSV import detects the encoding %s", (encoding, bytes) => {
-    const { used, firstRows } = readingOf(bytes);
-    expect([used.encoding, firstRows[0]?.fields]).toEqual([encoding, ["café", "1"]]);
-  });
 });
 
 test.each([
   ["\xd0\xcf\x11\xe0", "the old .xls format"],
   ["PK\x03\x04rest", "not an Excel workbook"],
-  ["\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01", "neither CSV, NDJSON nor Excel"],
+  ["%PDF-1.7\n", "a PDF document"],
+  ["\x37\x7f\x06\x82\0\x2d", "write-ahead log"],
   ["[[1,2]]", "looks like JSON"],
   ["<rows><row>1</row>", "looks like JSON or XML"],
 ])("an import rejects an unsupported file that begins with %j", async (start, message) => {
@@ -353,9 +336,6 @@ describe("an NDJSON file", () => {
   test.each<[string, string, RegExp, Choices?]>([
     ['{"a":"yes"}\n{"a":true}', "('yes'),('1')", /^a .* booleans .* text.*“1”. \(1 value, at line 2\)$/],
     ['{"a":"1.10"}\n{"a":1}', "('1.10'),('1')", /^a .* numbers .* text.*“1”. \(1 value, at line 2\)$/],
-    ['{"a":1,"\\u0061":2}', "(2)", /^a occurs more than once .* \(1 value, at line 1\)$/],
-    ['{"a":null,"a":1}', "(1)", /^a occurs more than once/, { isLossless: true }],
-    ['{"a":"\\ud83c\\udf75"}\n{"a":"\\ud800"}', "('🍵'),('\ud800')", /^a has unpaired .* \(1 value, at line 2\)$/],
     ['{"a":1}\n#{"a":2}', "(1)", /^Left out: #\{"a":2\} \(1 line, at line 2\)$/],
   ])("importing the NDJSON file %j produces a warning", (text, values, warning, choices = {}) => {
     expect(imported(text, choices).slice(1)).toEqual([values, expect.stringMatching(warning)]);
