@@ -48,7 +48,17 @@ export async function runInProcess(program: string, range: SeedRange, hear: List
       msMax,
     };
     const args = [program, "--range", JSON.stringify({ ...range, ...part })];
-    if (msMax <= 0 || (await runProgram(args, hear)) === "stop") return;
+    if (msMax <= 0) return;
+    let reported = 0;
+    const verdict = await runProgram(args, (result: SeedResult) => {
+      reported++;
+      return hear(result);
+    });
+    if (verdict === "stop") return;
+    // A test that only collects violations must not pass because nothing has run.
+    const isInTime = performance.now() - startedMs < range.msMax;
+    if (isInTime && reported < part.count)
+      throw new Error(`the simulator ended after ${reported} of ${part.count} seeds`);
   }
 }
 

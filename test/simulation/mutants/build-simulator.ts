@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { readFileSync, renameSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { build } from "esbuild";
 import type { Mutant } from "./mutant.ts";
@@ -29,9 +30,11 @@ export async function buildSimulator(mutant: Mutant | null, other?: string): Pro
   const where = mutant?.where;
   const program = typeof where === "string" ? programs[where] : (other ?? "test/simulation/sim-program.ts");
   let isApplied = mutant === null;
+  // Several test files build the same program while others start it, so it is replaced atomically.
+  const draft = `${outfile}.${randomUUID()}`;
   await build({
     entryPoints: [join(root, program)],
-    outfile,
+    outfile: draft,
     bundle: true,
     platform: "node",
     format: "esm",
@@ -51,6 +54,7 @@ export async function buildSimulator(mutant: Mutant | null, other?: string): Pro
       },
     ],
   });
+  renameSync(draft, outfile);
   if (!isApplied) throw new Error(`mutant ${mutant?.name}: ${mutant?.file} is no part of the simulator`);
   return outfile;
 }
