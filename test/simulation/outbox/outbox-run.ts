@@ -462,6 +462,7 @@ export class OutboxRun {
       await this.#switchTo(till, successor);
       // It refuses to serve another database for as long as it has the data of the former one.
       till.only = dropped;
+      await this.#untilRefusing(till);
     }
     await this.#giveUpHeld();
     for (const till of this.#tills) await till.resendAll();
@@ -508,11 +509,15 @@ export class OutboxRun {
     await this.#addOffline();
     await this.#switchTo(till, this.#anyOf(this.#tenants.filter((shop) => shop !== only)));
     this.#fleet.network.heal();
-    const isRefusing = async (): Promise<boolean> =>
-      textOf(await this.#fleet.send(till.node, "/db/query?level=none", ["SELECT 1"])).includes("for another database");
-    await this.#fleet.until("a device refuses a token for another database", isRefusing);
+    await this.#untilRefusing(till);
     await this.#switchTo(till, only);
     await this.#audit();
+  }
+
+  async #untilRefusing({ node }: Till): Promise<void> {
+    const isRefusing = async (): Promise<boolean> =>
+      textOf(await this.#fleet.send(node, "/db/query?level=none", ["SELECT 1"])).includes("for another database");
+    await this.#fleet.until("a device refuses a token for another database", isRefusing);
   }
 
   // Checks
