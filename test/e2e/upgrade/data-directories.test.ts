@@ -111,12 +111,15 @@ async function expectMigrationRecord({ url }: MemberProcess, steps: readonly str
     await expect(db.database(name).migrate(merged)).rejects.toThrow(/out.?of.?order/i);
 }
 
-/** Expects that the tenants which a release has migrated get only a new step. */
-async function expectMigrated({ url }: MemberProcess, steps: readonly string[]): Promise<void> {
+/** Expects that the tenants which a release has migrated get only a new step. Those without a record need a baseline for that. */
+async function expectMigrated({ url }: MemberProcess, steps: readonly string[], hasRecord = false): Promise<void> {
   const db = await open({ url });
   onTestFinished(() => db.close());
   const next = "UPDATE orders SET item = item || ', sent'";
-  expect(await db.databases.migrate([...steps, next], { prefix: "migrated-" })).toMatchObject({ migrated: 2 });
+  const migrate = (baseline?: number) => db.databases.migrate([...steps, next], { prefix: "migrated-", baseline });
+  if (!hasRecord)
+    expect((await migrate()).failed.get("migrated-in-the-log")?.message).toContain(`-baseline ${steps.length} `);
+  expect(await migrate(hasRecord ? undefined : steps.length)).toMatchObject({ migrated: 2 });
   for (const name of ["migrated-in-the-checkpoint", "migrated-in-the-log"]) {
     const rows = await db.database(name).query("SELECT item, length(data) AS bytes FROM orders, paper WHERE id = 1");
     expect(rows).toEqual([{ item: "tea, wrapped, sent", bytes: 5_000_000 }]);
@@ -162,7 +165,7 @@ async function expectWhole(node: MemberProcess, release: string, name: string): 
   expect((await query(node, "PRAGMA integrity_check")).text).toContain(`[["ok"]]`);
   if (databases !== undefined) await expectDatabases(node, databases);
   if (hasMigrationRecord) await expectMigrationRecord(node, Object.values(texts.parse(migrations)));
-  if (migrations !== undefined) await expectMigrated(node, Object.values(migrations));
+  if (migrations !== undefined) await expectMigrated(node, Object.values(migrations), hasMigrationRecord);
   if (hasPlaces) for (const database of ["", "?db=acme"]) await expectPlaces(node, database);
   if (held !== undefined) await expectHeld(node, Held.parse(held[name]));
   await write(node, "INSERT INTO item(name) VALUES('by a later release')");

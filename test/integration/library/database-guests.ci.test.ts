@@ -39,7 +39,7 @@ test("writes, transactions, live queries, locks and migrations work without nami
   await lock.release();
   await till.import("imported", "x\n1\n2\n");
   expect(await till.query("SELECT count(*) AS n FROM imported")).toEqual([{ n: 2 }]);
-  await till.migrate(["CREATE TABLE migrated(x)"]);
+  await till.migrate(["CREATE TABLE migrated(x)"], { baseline: 0 });
   expect(await till.query("SELECT * FROM migrated")).toEqual([]);
   expect(await rowsOf(hub)).toBe("old");
 

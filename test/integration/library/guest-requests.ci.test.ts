@@ -67,7 +67,7 @@ test("a guest reads every kind of its own writes, and streams them", async () =>
   await hub.execute(insert);
   expect((await live.next()).value).toEqual([{ xs: "old new" }]);
   expect(JSON.stringify((await changes.next()).value)).toContain("new");
-  await guest.migrate(["CREATE TABLE migrated(x)"]);
+  await guest.migrate(["CREATE TABLE migrated(x)"], { baseline: 0 });
   for (const db of [guest, guest.database("shop"), await clientOf(httpAddr, { level: "none" })])
     for (const [name, write] of Object.entries(writes)) {
       await db.execute("DELETE FROM t");
@@ -130,7 +130,7 @@ test("a guest has the rights of its token at the hub, and always reads its copy"
   const schema = "CREATE TABLE IF NOT EXISTS t(x)";
   const httpAddr = await freeAddress();
   const steps = ["CREATE TABLE migrated(x)"];
-  await hub.migrate(steps);
+  await hub.migrate(steps, { baseline: 0 });
   const tokens = {
     copier: { perms: ["replicate"] },
     reader: { perms: ["replicate", "query"] },

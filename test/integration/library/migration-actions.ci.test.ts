@@ -40,13 +40,9 @@ function inSqlite(setup: string, step: string): unknown {
 }
 
 let count = 0;
-async function migrated(steps: readonly string[], node = lax): Promise<{ roles: unknown; warnings: string[] }> {
+async function migrated(steps: readonly string[], node = lax): Promise<unknown> {
   const db = await node.databases.create(`d${count++}`);
-  const warnings: string[] = [];
-  const roles = await db
-    .migrate(steps, { onWarning: (text) => warnings.push(text) })
-    .then(async () => (await db.query(grants))[0]?.roles, refusedOr);
-  return { roles, warnings };
+  return db.migrate(steps).then(async () => (await db.query(grants))[0]?.roles, refusedOr);
 }
 
 describe.each([
@@ -69,11 +65,11 @@ describe.each([
     const setup = setupWith(`ON ${event} ${action}`);
     const roles = event === "DELETE" ? afterDelete : afterUpdate;
     expect(inSqlite(setup, on + sql + guest)).toBe(roles);
-    for (const node of [lax, strict])
-      expect(await migrated([setup, on + sql + guest], node)).toEqual({ roles, warnings: [] });
+    for (const node of [lax, strict]) expect(await migrated([setup, on + sql + guest], node)).toBe(roles);
   });
 });
 
+const touch = "CREATE TRIGGER t AFTER INSERT ON role BEGIN UPDATE role SET id = id, name = upper(name); END;";
 const deferred = "DEFERRABLE INITIALLY DEFERRED";
 const spelled = (pragma: string): string => `PRAGMA ${pragma}; ${remove}${guest}`;
 
@@ -94,8 +90,10 @@ test.each([
   [cascade, `PRAGMA defer_foreign_keys=ON;${off}${rebuild}${on}PRAGMA defer_foreign_keys=OFF`, "1 2"],
   [cascade, `${on}INSERT INTO role VALUES(2, 'admin') ON CONFLICT DO UPDATE SET name = 'admin'`, "1 2"],
   [cascade, `${on}REPLACE INTO role VALUES(3, 'a'), (3, 'b')`, "1 2"],
-  [cascade, `${on}REPLACE INTO role VALUES(7, 'root')`, "1"],
-  [cascade, `CREATE UNIQUE INDEX i ON "grant"(role);${on}${replace}INSERT INTO "grant" VALUES(2)`, "1 2"],
+  [cascade, `${on}DELETE FROM "grant" WHERE role = 2;${replace}`, "1"],
+  [cascade, `${on}${touch}REPLACE INTO role VALUES(3, 'a')`, "1 2"],
+  [cascade, replace, "1 2"],
+  ["ON DELETE RESTRICT", on + replace, "refused"],
   ["ON DELETE RESTRICT", `${on}DELETE FROM "grant" WHERE role = 2;${remove}`, "1"],
   ["ON DELETE RESTRICT", `${on}${remove}DELETE FROM "grant" WHERE role = 2`, "refused"],
   ["ON DELETE RESTRICT", `${on}BEGIN; PRAGMA defer_foreign_keys=ON;${remove}${guest}COMMIT`, "1 2"],
@@ -112,30 +110,38 @@ test.each([
 ])("a step acts as in SQLite: %s, %s", async (action, step, roles) => {
   const setup = setupWith(action).replace('"grant" VALUES', '"grant"(role) VALUES');
   expect(inSqlite(setup, step)).toBe(roles);
-  expect(await migrated([setup, step])).toEqual({ roles, warnings: [] });
+  expect(await migrated([setup, step])).toBe(roles);
 });
 
-const touch = "CREATE TRIGGER t AFTER INSERT ON role BEGIN UPDATE role SET id = id, name = upper(name); END;";
+test.each([
+  ["alone", cascade, `${on}\n${replace}`],
+  ["by a unique column", cascade, `${on}\nREPLACE INTO role VALUES(7, 'root')`],
+  ["in a trigger", cascade, `${on}\n${onJob(replace)}`],
+  ["that fires a trigger", cascade, `${touch}${on}\n${replace}`],
+  ["beside a DELETE", cascade, `${on}DELETE FROM role WHERE id = 1;\n${replace}`],
+  ["after one without children", cascade, `${on}REPLACE INTO role(id) VALUES(3);\n${replace}`],
+  ["before a failure", cascade, `${on}\n${replace}\nINSERT INTO role VALUES(2, '')`],
+  ["that sets NULL", "ON DELETE SET NULL", `${on}\n${replace}`],
+])("a REPLACE whose actions would change rows is refused: %s", async (_, action, step) => {
+  const db = await lax.databases.create(`d${count++}`);
+  await expect(db.migrate([setupWith(action), step])).rejects.toMatchObject({
+    step: 2,
+    stepLine: 2,
+    message: expect.stringMatching(/REPLACE would delete .* ON CONFLICT DO UPDATE/),
+  });
+  expect(await db.query(grants)).toEqual([{ roles: "1 2" }]);
+});
 
 test.each([
-  ["a REPLACE keeps its children", cascade, `${on}\n${replace}`, "1 2", 2],
-  ["a REPLACE in a trigger keeps its children", cascade, `${on}\n${onJob(replace)}`, "1 2", 2],
-  ["a REPLACE that fires a trigger keeps its children", cascade, `${touch}${on}\n${replace}`, "1 2", 2],
-  ["a REPLACE keeps its children beside a DELETE", cascade, `${on}DELETE FROM role WHERE id = 1;\n${replace}`, "2", 2],
-  ["only a REPLACE with children is named", cascade, `${on}REPLACE INTO role(id) VALUES(3);\n${replace}`, "1 2", 2],
-  ["a REPLACE passes a RESTRICT", "ON DELETE RESTRICT", on + replace, "1 2", null],
-  ["a rebuild keeps its children", cascade, on + rebuild, "1 2", null],
-  ["a key without an action is checked at the end", "", on + remove + guest, "1 2", null],
-])("unlike in SQLite, %s", async (_, action, step, roles, line) => {
-  expect(inSqlite(setupWith(action), step)).not.toBe(roles);
-  const warnings =
-    line === null ? [] : [expect.stringMatching(`^step 2: .* would have changed rows at line ${line}, .* REPLACE`)];
-  expect(await migrated([setupWith(action), step])).toEqual({ roles, warnings });
+  ["a rebuild keeps its children", cascade, on + rebuild],
+  ["a key without an action is checked at the end", "", on + remove + guest],
+])("unlike in SQLite, %s", async (_, action, step) => {
+  expect(inSqlite(setupWith(action), step)).not.toBe("1 2");
+  expect(await migrated([setupWith(action), step])).toBe("1 2");
 });
 
 test("the PRAGMA ends with its step, also on a node with -fk", async () => {
-  for (const node of [lax, strict])
-    expect(await migrated([setupWith(cascade) + on, remove + guest], node)).toEqual({ roles: "1 2", warnings: [] });
+  for (const node of [lax, strict]) expect(await migrated([setupWith(cascade) + on, remove + guest], node)).toBe("1 2");
 });
 
 test("the default database runs actions as a tenant does", async () => {

@@ -89,18 +89,18 @@ class History {
     return this.#deploy([squashed, ...this.#files.slice(count), ...this.#newFiles(0)], { repair: 1 });
   }
 
-  #changeOne(change: Partial<File>) {
-    const chosen = this.#anyIndex();
+  #changeOne(chosen: number, change: Partial<File>, cure?: MigrateOptions) {
     const files = this.#files.map((file, at) => (at === chosen ? { ...file, ...change } : file));
-    return this.#deploy([...files, ...this.#newFiles(0)]);
+    return this.#deploy([...files, ...this.#newFiles(0)], cure);
   }
 
   #rename() {
-    return this.#changeOne({ name: `renamed ${++this.#lastId}` });
+    return this.#changeOne(this.#anyIndex(), { name: `renamed ${++this.#lastId}` });
   }
 
   #edit() {
-    return this.#changeOne({ revision: ++this.#lastId });
+    const chosen = this.#anyIndex();
+    return this.#changeOne(chosen, { revision: ++this.#lastId }, { repair: chosen + 1 });
   }
 
   #renumber() {
@@ -133,10 +133,9 @@ class History {
     await this.#merge();
   }
 
-  /** Leaves the database as 0.5.0 would have. */
   async #loseRecord() {
     await this.#db.exec("DROP TABLE quolite_migrations");
-    await this.#deploy([...this.#files, ...this.#newFiles(0)]);
+    await this.#deploy([...this.#files, ...this.#newFiles(0)], { baseline: this.#files.length });
   }
 
   /** Deploys a directory, which must be refused without its `cure` if it has one. */

@@ -25,6 +25,7 @@ afterAll(async () => {
   await node.close();
 });
 
+const allNew = { baseline: 0 };
 let count = 0;
 async function databaseWith(sql: string): Promise<Database> {
   const db = await client.databases.create(`d${count++}`);
@@ -55,8 +56,8 @@ describe("a step's own transactions", () => {
   ])("become one: %s", async (pattern) => {
     const db = await databaseWith(family);
     const step = pattern.replaceAll("$", "INSERT INTO other VALUES(1)");
-    await expect(db.migrate([`${step};\r\n-- why\n\nSELECT\nmissing`])).rejects.toMatchObject({ stepLine: 4 });
-    await db.migrate([step]);
+    await expect(db.migrate([`${step};\r\n-- why\n\nSELECT\nmissing`], allNew)).rejects.toMatchObject({ stepLine: 4 });
+    await db.migrate([step], allNew);
     expect(await values(db, "SELECT x FROM other")).toEqual([1, 1]);
   });
 
@@ -106,7 +107,7 @@ describe("the foreign key check", () => {
     ["", "PRAGMA foreign_keys=ON; DROP TABLE parent"],
   ] as const)("finds a new violation beside an old one: %s %s", async ([setup, step]) => {
     const db = await databaseWith(withOrphan + setup);
-    await expect(db.migrate([step])).rejects.toThrow(/refers to a missing row|foreign key mismatch/);
+    await expect(db.migrate([step], allNew)).rejects.toThrow(/refers to a missing row|foreign key mismatch/);
     expect(await values(db, "SELECT p FROM child")).toEqual([1, 2, 9]);
   });
 
@@ -124,7 +125,7 @@ describe("the foreign key check", () => {
     "CREATE TEMP TABLE kept AS SELECT * FROM child; DELETE FROM child; INSERT INTO child SELECT * FROM kept",
   ])("tolerates an old orphan and an old mismatch, with two runners: %s", async (step) => {
     const db = await databaseWith(withOrphan + mismatch);
-    await Promise.all([db.migrate([step]), db.migrate([step])]);
+    await Promise.all([db.migrate([step], allNew), db.migrate([step], allNew)]);
     expect(await values(db, "PRAGMA user_version")).toEqual([1]);
     expect(await values(db, "SELECT name FROM sqlite_schema WHERE name LIKE '%orphans%'")).toEqual([]);
   });
@@ -139,7 +140,7 @@ describe("the foreign key check", () => {
     "ALTER TABLE parent ALTER COLUMN note TO note NOT NULL; ALTER TABLE parent DROP note",
   ])("doesn't read the child table: %s", async (step) => {
     const db = await databaseWith(withOrphan + trigger("UPDATE ON parent", "INSERT INTO other VALUES(1)"));
-    await db.migrate([step]);
+    await db.migrate([step], allNew);
     // Reading it would have found the orphan, and led to a second attempt.
     expect(sent.filter((body) => body.includes("foreign_keys=OFF"))).toHaveLength(1);
   });
@@ -151,7 +152,7 @@ describe("the foreign key check", () => {
       beforeRequest = async () => {};
       await db.exec(trigger("INSERT ON other", "DELETE FROM parent"));
     };
-    await expect(db.migrate(["INSERT INTO other VALUES(42)"])).rejects.toThrow("a row of Child refers");
+    await expect(db.migrate(["INSERT INTO other VALUES(42)"], allNew)).rejects.toThrow("a row of Child refers");
   });
 
   test.for(firstInCi([1, 2, 3, 4]))("agrees with SQLite's check of the whole database (seed %i)", async (seed) => {
@@ -208,7 +209,7 @@ describe("the foreign key check", () => {
       const isUnclear = (all: unknown[] = []): boolean =>
         addedIn(all).length > 0 && addedIn(all).every((one) => countLike(one, all) <= countLike(one, old));
       if (isUnclear(found)) continue;
-      const migration = db.migrate([...applied, step], { onWarning: () => {} });
+      const migration = db.migrate([...applied, step], allNew);
       if (added.length > 0) await expect(migration, step).rejects.toThrow("a missing row");
       else {
         await migration;
@@ -237,7 +238,7 @@ test.for([
   [rebuild("parent", parent), [1, 2, 9]],
 ] as const)("PRAGMA foreign_keys=ON runs the actions, but checks only at the end: %s", async ([step, parents]) => {
   const db = await databaseWith(withOrphan);
-  await db.migrate([`PRAGMA foreign_keys=ON; ${step}`]);
+  await db.migrate([`PRAGMA foreign_keys=ON; ${step}`], allNew);
   expect(await values(db, "SELECT p FROM child")).toEqual(parents);
 });
 
@@ -246,7 +247,7 @@ test("a step that times out without actions doesn't run again with them", async 
   await client.databases.setLimits(`d${count - 1}`, { timeoutMs: 200 });
   const endless = "WITH RECURSIVE n(i) AS (SELECT p FROM child UNION ALL SELECT i FROM n) SELECT count(*) FROM n";
   const step = `PRAGMA foreign_keys=ON; REPLACE INTO parent(id) VALUES(1), (2); ${endless}`;
-  await expect(db.migrate([step])).rejects.toThrow("timeout");
+  await expect(db.migrate([step], allNew)).rejects.toThrow("timeout");
 });
 
 test.for([
@@ -256,5 +257,5 @@ test.for([
   ["INSERT INTO child(p) VALUES(8)", /missing row of parent$/],
   ["PRAGMA foreign_keys=ON; DELETE FROM parent; INSERT INTO child(p) VALUES(8)", /missing row of parent$/],
 ] as const)("an error advises the PRAGMA if actions might help: %j", async ([step, message]) => {
-  await expect((await databaseWith(family)).migrate([step])).rejects.toThrow(message);
+  await expect((await databaseWith(family)).migrate([step], allNew)).rejects.toThrow(message);
 });

@@ -69,9 +69,22 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     const { migrated, failed } = await db.databases.migrate(named("first", "second"));
     expect([migrated, ...failed.keys()]).toEqual([2, "branch"]);
     const warnings: string[] = [];
-    const edited = [{ name: "first", sql: "VACUUM" }, ...named("second")];
-    await db.databases.migrate(edited, { onWarning: (text) => warnings.push(text) });
-    expect(warnings).toEqual(["first was edited after it was applied, and doesn't run again"]);
+    const renamed = [{ name: "1", sql: "CREATE TABLE first(x)" }, ...named("second")];
+    await db.databases.migrate(renamed, { onWarning: (text) => warnings.push(text) });
+    expect(warnings).toEqual(["first was renamed to 1 after it was applied, and doesn't run again"]);
+  });
+
+  test("refuses an edited step, and runs no later one until a repair accepts the edit", async () => {
+    const db = await opened();
+    await db.migrate(["CREATE TABLE credit(cents)"]);
+    await expect(db.migrate(steps)).rejects.toMatchObject({
+      code: "VERSION_UNKNOWN",
+      message: expect.stringMatching(/step 1 was edited .* -repair 1 /),
+    });
+    await db.execute("INSERT INTO credit VALUES(100)");
+    await db.migrate(steps, { repair: 1 });
+    expect(await db.migrate(steps)).toEqual({ from: 2, to: 2 });
+    expect(await db.query("SELECT cents FROM credit")).toEqual([{ cents: 101 }]);
   });
 
   test("refuses to repair all tenants while one lacks some of the squashed steps", async () => {
@@ -92,8 +105,8 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     await db.database("full").exec("CREATE TABLE t AS SELECT zeroblob(100000); PRAGMA user_version = 2");
     await db.databases.setLimits("full", { bytesMax: 65_536 });
     const warnings: string[] = [];
-    const result = await db.database("full").migrate(steps, { onWarning: (text) => warnings.push(text) });
-    expect([result, warnings]).toEqual([{ from: 2, to: 2 }, [expect.stringContaining("recording them has failed")]]);
+    const result = await db.database("full").migrate(steps, { baseline: 2, onWarning: (text) => warnings.push(text) });
+    expect([result, warnings]).toEqual([{ from: 0, to: 2 }, [expect.stringContaining("recording them has failed")]]);
   });
 
   test("applies steps once to a database that is too full for a record, and records them when there is room", async () => {
@@ -101,10 +114,13 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     const full = db.database("full");
     await full.exec(`${steps[0]}; CREATE TABLE t AS SELECT zeroblob(100000); PRAGMA user_version = 1`);
     await db.databases.setLimits("full", { bytesMax: 65_536 });
-    const migrate = (...more: string[]) => full.migrate([...steps, ...more], { onWarning: () => {} });
-    await Promise.all([migrate(), migrate(), migrate()]);
-    await expect(migrate("CREATE TABLE u(x)")).rejects.toMatchObject({ code: "SQLITE_FULL", step: 3 });
-    expect(await migrate("DROP TABLE t")).toEqual({ from: 2, to: 3 });
+    const migrate = (baseline: number, ...more: string[]) =>
+      full.migrate([...steps, ...more], { baseline, onWarning: () => {} });
+    const runs = await Promise.allSettled([migrate(1), migrate(1), migrate(1)]);
+    expect(runs.map(({ status }) => status)).toContain("fulfilled");
+    await expect(migrate(1)).rejects.toThrow("pass -baseline 2");
+    await expect(migrate(2, "CREATE TABLE u(x)")).rejects.toMatchObject({ code: "SQLITE_FULL", step: 3 });
+    expect(await migrate(2, "DROP TABLE t")).toMatchObject({ to: 3 });
     expect(await full.query("SELECT cents FROM credit")).toEqual([{ cents: 101 }]);
     expect(await full.query("SELECT * FROM quolite_migrations")).toHaveLength(3);
   });
@@ -161,40 +177,35 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
     expect(await versions(db)).toEqual({ acme: 0 });
   });
 
-  test("takes over at a baseline from another tool, and still starts an empty database at the first step", async () => {
-    const db = await opened("old", "empty", "negative");
-    await db.database("old").exec(`${steps[0]}; CREATE TABLE __drizzle_migrations AS SELECT 1 AS created_at`);
-    await db.database("negative").exec("PRAGMA user_version = -1");
-    await expect(db.database("old").migrate(steps)).rejects.toThrow("__drizzle_migrations records");
-    const { failed } = await db.databases.migrate(steps, { baseline: 1 });
-    expect([[...failed.keys()], await versions(db)]).toEqual([["negative"], { empty: 2, negative: -1, old: 2 }]);
-    for (const name of ["old", "empty"])
+  test("needs a baseline for a database with tables, and still starts an empty one at the first step", async () => {
+    const db = await opened("old", "empty", "versioned");
+    await db.database("old").exec(steps[0] ?? "");
+    await db.database("versioned").exec("PRAGMA user_version = 1");
+    await expect(db.database("old").migrate(steps)).rejects.toThrow("pass -baseline N");
+    expect(await db.databases.migrate(steps, { baseline: 1, onWarning: () => {} })).toEqual({
+      migrated: 3,
+      failed: new Map(),
+    });
+    for (const name of ["old", "empty", "versioned"])
       expect(await db.database(name).query("SELECT cents FROM credit")).toEqual([{ cents: 101 }]);
   });
 
-  test("refuses a baseline for a database whose other tool has recorded fewer or more steps", async () => {
-    const db = await opened("ahead", "behind", "prisma", "twice");
-    const drizzle = (rows: string) =>
-      `CREATE TABLE __drizzle_migrations AS SELECT value AS created_at FROM json_each('${rows}')`;
-    const journals = {
-      ahead: drizzle("[1, 2]"),
-      behind: drizzle("[]"),
-      twice: drizzle("[1, 1]"),
-      prisma: `CREATE TABLE _prisma_migrations(migration_name, finished_at);
-        INSERT INTO _prisma_migrations VALUES('a', 1), ('b', NULL)`,
-    };
-    for (const [name, sql] of Object.entries(journals)) await db.database(name).exec(`${steps[0]}; ${sql}`);
-    const { failed } = await db.databases.migrate(steps, { baseline: 1 });
-    expect(await versions(db)).toEqual({ ahead: 0, behind: 0, prisma: 2, twice: 2 });
-    expect(failed.get("ahead")?.message).toContain("__drizzle_migrations records 1, 2, which no step matches");
-    expect(await db.database("ahead").migrate(steps, { baseline: 2 })).toEqual({ from: 0, to: 2 });
+  test("refuses a baseline for those tenants whose other tool has recorded fewer or more steps", async () => {
+    const db = await opened("at-0", "at-1", "at-2");
+    for (const count of [0, 1, 2])
+      await db.database(`at-${count}`).exec(`${steps[0]};
+        CREATE TABLE d1_migrations AS SELECT value || '_x.sql' AS name FROM json_each('[1, 2]') LIMIT ${count}`);
+    const named = steps.map((sql, at) => ({ name: `${at + 1}_x.sql`, sql }));
+    const { failed } = await db.databases.migrate(named, { baseline: 1 });
+    expect(await versions(db)).toEqual({ "at-0": 0, "at-1": 2, "at-2": 0 });
+    expect(failed.get("at-2")?.message).toContain("d1_migrations counts the steps up to 2_x.sql: pass -baseline 2");
   });
 
   test("is not misled by a tenant's tables that are named like SQLite's PRAGMA functions", async () => {
     const acme = (await opened("acme")).database("acme");
     await acme.exec(`CREATE TABLE pragma_user_version AS SELECT 1 AS user_version;
       CREATE TABLE pragma_foreign_key_check("table", parent)`);
-    expect(await acme.migrate([family])).toEqual({ from: 0, to: 1 });
+    expect(await acme.migrate([family], { baseline: 0 })).toEqual({ from: 0, to: 1 });
     await expect(acme.migrate([family, "DELETE FROM parent"])).rejects.toThrow("FOREIGN KEY");
   });
 

@@ -140,8 +140,8 @@ const otherDump = await dumpAfter(["CREATE TABLE towns(name)"]);
 const execute = (db: Database, sql: string) =>
   db.fetch("/db/execute", { method: "POST", headers: { "Content-Type": "text/plain" }, body: sql });
 
-async function expectEachStepOnce(db: Database, from: number): Promise<void> {
-  expect(await db.migrate(steps, { onWarning: expect.fail })).toEqual({ from, to: 2 });
+async function expectEachStepOnce(db: Database, from: number, baseline?: number): Promise<void> {
+  expect(await db.migrate(steps, { baseline, onWarning: expect.fail })).toEqual({ from, to: 2 });
   expect(await column(db, "SELECT a FROM t")).toEqual([500]);
 }
 
@@ -158,7 +158,7 @@ describe.each([
       await run(db, otherDump);
       await run(db, `DROP TABLE towns; ${otherDump}`);
       expect(await column(db, "SELECT count(*) FROM towns")).toEqual([0]);
-      await expectEachStepOnce(db, 2);
+      await (sql === "SELECT 1" ? expectEachStepOnce(db, 2) : expectEachStepOnce(db, 0, 2));
     },
   );
 
@@ -174,8 +174,9 @@ describe.each([
     await db.exec("DROP TABLE t");
     await run(db, oldDump);
     expect(await column(db, historySql)).toEqual([2, 0]);
+    await expect(db.migrate(steps)).rejects.toThrow("pass -baseline");
     await db.exec("PRAGMA user_version=1");
-    await expectEachStepOnce(db, 1);
+    await expectEachStepOnce(db, 0, 1);
   });
 });
 
@@ -212,9 +213,7 @@ test.each([
   ["DROP TABLE copy", 0, "is refused"],
   ["DROP TABLE copy", 2, "is up to date"],
   ["DROP TABLE copy; DROP TABLE price; DROP VIEW v", 0, "starts over"],
-  ["DROP TABLE copy; DROP TABLE price", 0, "starts over"],
-  ["DROP TABLE copy; DROP TABLE price", 1, "starts over"],
-  ["DROP TABLE copy; DROP TABLE price; CREATE TRIGGER t INSTEAD OF DELETE ON v BEGIN SELECT 1; END", 0, "starts over"],
+  ["DROP TABLE copy; DROP TABLE price; DROP VIEW v", 1, "starts over"],
 ])("after %s, a database with two recorded steps and version %i %s", async (sql, version, verdict) => {
   const db = await migrated(prices);
   await db.exec(`${sql}; PRAGMA user_version=${version}`);
@@ -224,15 +223,10 @@ test.each([
   expect(await column(db, "SELECT cents FROM price")).toEqual([2000]);
 });
 
-test("starting over drops only the views that steps create, and only if the first step commits", async () => {
-  const steps = [table, 'CREATE VIEW "Later view" AS SELECT a FROM t'];
-  const viewsSql = "SELECT name FROM sqlite_schema WHERE type = 'view' ORDER BY name";
-  const db = await migrated(steps);
-  await db.exec("DROP TABLE t; CREATE VIEW own AS SELECT 1; PRAGMA user_version=0");
-  await expect(db.migrate(steps.with(0, "SELECT 1;\nSELECT missing"))).rejects.toMatchObject({ stepLine: 2 });
-  expect(await column(db, viewsSql)).toEqual(["Later view", "own"]);
-  expect(await db.migrate(steps)).toEqual({ from: 0, to: 2 });
-  expect(await column(db, viewsSql)).toEqual(["Later view", "own"]);
+test("a database doesn't start over while a view is left", async () => {
+  const db = await migrated(prices);
+  await db.exec("DROP TABLE copy; DROP TABLE price; PRAGMA user_version=0");
+  await expect(db.migrate(prices)).rejects.toThrow("drop all tables and views to start over");
 });
 
 test.each([{ baseline: 1 }, { repair: 1 }])("%j adopts a database that has only a view", async (options) => {

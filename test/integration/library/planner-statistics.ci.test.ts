@@ -140,7 +140,9 @@ test("quolite migrate analyzes only large tables, in one tenant or in all", asyn
     await (await node.databases.create(name)).exec(table("orders", rows));
   const quiet = { ...ports, process: { ...ports.process, writeOut: () => true, writeError: () => {} } };
   for (const job of [{ type: "one", name: "canary" }, { type: "many" }] as const)
-    expect(await migrateDirectory(quiet, node, readDirectory(ports.files, dir), { ...job, options: {} })).toBe(0);
+    expect(
+      await migrateDirectory(quiet, node, readDirectory(ports.files, dir), { ...job, options: { baseline: 0 } }),
+    ).toBe(0);
   for (const name of ["canary", "large"]) expect(await analyzedTables(node.database(name))).toEqual(["orders"]);
   await expect(analyzedTables(node.database("small"))).rejects.toThrow("no such table");
 });

@@ -121,7 +121,7 @@ test("a change stream shows a migration's SQL without the mark that keeps its do
   onTestFinished(() => db.close());
   let migrated: Promise<unknown> | undefined;
   for await (const event of db.changes()) {
-    migrated ??= db.migrate(["ALTER TABLE t ADD b"]);
+    migrated ??= db.migrate(["ALTER TABLE t ADD b"], { baseline: 0 });
     if (event.type !== "commit") continue;
     expect(event.events).toMatchObject([{ op: "SCHEMA", sql: "ALTER TABLE t ADD b" }]);
     break;

@@ -64,7 +64,7 @@ export const libraryPaths: Record<string, Path> = {
   },
   migration: {
     retry: "always",
-    run: oneCall((db, { statements, signal }) => db.migrate(statements, { signal }), untilError),
+    run: oneCall((db, { statements, signal }) => db.migrate(statements, { baseline: 0, signal }), untilError),
     workloads: ["rows", "definitions"],
   },
   "library transaction, immediate": { run: transaction("immediate"), workloads: ["rows", "short"] },

@@ -273,7 +273,7 @@ export type MigrationStep = string | { readonly name: string; readonly sql: stri
 
 /** Options of `migrate`. */
 export interface MigrateOptions {
-  /** The number of steps that a database with tables, but with version 0, has already had by other means. */
+  /** The number of steps that a database with tables, but without a record of its steps, has already had by other means. */
   readonly baseline?: number | undefined;
   /** Also applies new steps that come before applied ones, as after a merge. */
   readonly outOfOrder?: boolean | undefined;
@@ -281,7 +281,7 @@ export interface MigrateOptions {
   readonly allowAhead?: boolean | undefined;
   /** Records this many of the first steps as applied without running them, as after a squash. */
   readonly repair?: number | undefined;
-  /** Called once for each warning, such as that an applied step was edited. By default, they go to standard error. */
+  /** Called once for each warning, such as that an applied step was renamed. By default, they go to standard error. */
   readonly onWarning?: ((message: string) => void) | undefined;
   /** Lets the steps exceed a database's `timeoutMs`. A remote client needs the permission `all`. */
   readonly liftTimeout?: boolean | undefined;

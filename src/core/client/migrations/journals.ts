@@ -1,21 +1,31 @@
-/** Reads the tables in which other migration tools record their work. */
-import { foldCase, quotedName, quotedText } from "../../sql/words/mod.ts";
-import { hasCode } from "../calls/mod.ts";
+/** Reads the tables in which other migration tools record their work, and finds the steps that their entries stand for. */
+import { hexOf } from "../../base/mod.ts";
+import { foldCase } from "../../sql/words/mod.ts";
+import type { KnownStep } from "./known-steps.ts";
 import { type MigrationTarget, readRows } from "./target.ts";
 
-export interface JournalEntry {
-  /** A file name, a version, or `VERSION__DESCRIPTION`. */
-  readonly name: string;
-  /** These two are SQL booleans. */
-  readonly hasFailed: number | null;
-  readonly coversEarlier: number | null;
-}
+/**
+ * What a journal says about a step. An "edited" step has run, but under another name or with other SQL. A "numbered" one only has a small
+ * number that the journal has too, which proves nothing, because a new directory may count from 1 again.
+ */
+export type Evidence = "named" | "edited" | "numbered" | "failed" | "absent";
 
 export interface Journal {
   readonly table: string;
-  readonly entries: readonly JournalEntry[];
-  /** True for a column of a table that no listed tool owns, which is a journal only if it names the steps. */
-  readonly isCandidate: boolean;
+  /** The evidence for each step. */
+  readonly steps: readonly Evidence[];
+  /** Whether it also records steps that are not given, as after a squash. */
+  readonly hasOthers: boolean;
+}
+
+interface Entry {
+  /** A file name, a version, or `VERSION__DESCRIPTION`. */
+  readonly name: string;
+  /** The SHA-256 of the file, if the tool records it. */
+  readonly hash: string | null;
+  /** These two are SQL booleans. */
+  readonly hasFailed: number | null;
+  readonly coversEarlier: number | null;
 }
 
 /** Besides `table` and `columns`, each property is an SQL expression over a row. */
@@ -24,12 +34,27 @@ interface Tool {
   /** A table that lacks one of these belongs to another tool or to the application. */
   readonly columns: readonly string[];
   readonly name: string;
+  readonly hash?: string;
   readonly where?: string;
   readonly hasFailed?: string;
   readonly coversEarlier?: string;
 }
 
 const tools: readonly Tool[] = [
+  {
+    table: "__drizzle_migrations",
+    columns: ["hash", "created_at"],
+    name: "strftime('%Y%m%d%H%M%S', created_at / 1000, 'unixepoch')",
+    hash: "hash",
+  },
+  {
+    table: "_prisma_migrations",
+    columns: ["migration_name", "checksum", "finished_at", "rolled_back_at"],
+    name: "migration_name",
+    hash: "checksum",
+    where: "rolled_back_at ISNULL",
+    hasFailed: "finished_at ISNULL",
+  },
   { table: "d1_migrations", columns: ["name"], name: "name" }, // wrangler
   {
     table: "goose_db_version",
@@ -83,113 +108,94 @@ const tools: readonly Tool[] = [
 ];
 
 const entriesMax = 10_000;
-/** These limits keep the search through an application's tables cheap, and each query within a short `timeout_ms`. */
-const searchedRowsMax = 200;
-const searchedColumnsMax = 20;
-const tablesPerQueryMax = 20;
-/** yoyo's log also names the steps that were rolled back. */
-const neverJournal = /^(?:sqlite_|quolite_|_yoyo_log$)/;
-/** In such a table, a timestamp or a plain word also identifies a step. Elsewhere, it may be the application's data. */
-const likelyJournal = /migrat|schema_?(?:version|history|change)/i;
-/** .NET's tools put dots between the directories, as in `App.Scripts.001_init.sql`. */
-const dottedPath = /^(?:[a-z_]+\.)+(?=[a-z_]*\d[^.]*\.sql$)/i;
 
-export const baseNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
-export const stemOf = (name: string): string => baseNameOf(foldCase(name).replace(/(?:[./]up|\/migration)?\.sql$/, ""));
-
-export interface Table {
-  readonly name: string;
-  readonly columns: readonly string[];
-}
-
-export async function readTables(target: MigrationTarget): Promise<Table[]> {
-  const query = `SELECT name, (SELECT json_group_array(c.name) FROM temp.pragma_table_info(s.name, 'main') AS c) AS columns
-    FROM sqlite_schema AS s WHERE type = 'table' AND rootpage`;
-  const rows = await readRows<{ name: string; columns: string }>(target, query);
-  return rows.map(({ name, columns }) => ({ name, columns: JSON.parse(columns) }));
-}
-
-/** Returns the journals among a database's `tables`. `fileNames` are the texts, in lower case, that give away a journal of any name. */
-export async function readJournals(
-  target: MigrationTarget,
-  tables: readonly Table[],
-  fileNames: readonly string[],
-): Promise<Journal[]> {
+/** Returns the journals of the known tools that have migrated the database. */
+export async function readJournals(target: MigrationTarget, steps: readonly KnownStep[]): Promise<Journal[]> {
+  const query = `SELECT s.name, json_group_array(c.name) AS columns FROM sqlite_schema AS s, temp.pragma_table_info(s.name, 'main') AS c
+    WHERE s.type = 'table' AND s.name IN (${tools.map(({ table }) => `'${table}'`)}) GROUP BY s.name`;
   const journals: Journal[] = [];
-  const others: Table[] = [];
-  for (const table of tables) {
-    const tool = tools.find(
-      (one) => one.table === table.name && one.columns.every((column) => table.columns.includes(column)),
-    );
-    if (tool !== undefined) journals.push(await readJournal(target, tool));
-    else if (table.columns.length <= searchedColumnsMax && !neverJournal.test(table.name)) others.push(table);
+  for (const { name, columns } of await readRows<{ name: string; columns: string }>(target, query)) {
+    const present: readonly string[] = JSON.parse(columns);
+    const tool = tools.find((one) => one.table === name && one.columns.every((column) => present.includes(column)));
+    if (tool !== undefined) journals.push(await compare(name, await readEntries(target, tool), steps));
   }
-  const naming = await tablesNaming(target, fileNames.length === 0 ? [] : others, fileNames);
-  for (const table of others)
-    if (naming.includes(table.name) || likelyJournal.test(table.name))
-      journals.push(...(await readCandidates(target, table)));
   return journals;
 }
 
-async function readJournal(target: MigrationTarget, tool: Tool): Promise<Journal> {
-  const { table, name, where = "1", hasFailed = "0", coversEarlier = "0" } = tool;
-  const query = `SELECT concat(${name}) AS name, ${hasFailed} AS hasFailed, ${coversEarlier} AS coversEarlier
-    FROM ${table} WHERE ${where} LIMIT ${entriesMax}`;
-  return { table, entries: await readRows<JournalEntry>(target, query), isCandidate: false };
+/** Concurrent runners may have recorded a step twice. */
+function readEntries(target: MigrationTarget, tool: Tool): Promise<Entry[]> {
+  const { table, name, hash = "NULL", where = "1", hasFailed = "0", coversEarlier = "0" } = tool;
+  const query = `SELECT DISTINCT concat(${name}) AS name, ${hash} AS hash, ${hasFailed} AS hasFailed,
+    ${coversEarlier} AS coversEarlier FROM ${table} WHERE ${where} LIMIT ${entriesMax}`;
+  return readRows<Entry>(target, query);
 }
 
-/** Returns a query for a JSON array `texts` for each row. A value that can't be a path is left unread, and is empty. */
-function textsQuery({ name, columns }: Table, rowsMax: number): string {
-  const texts = columns
-    .map((column) => quotedName(column))
-    .map(
-      (value) =>
-        `iif(typeof(${value}) <> 'blob' AND octet_length(${value}) < 256, replace(concat(${value}), '\\', '/'), '')`,
-    );
-  return `SELECT json_array(${texts}) AS texts FROM main.${quotedName(name)} LIMIT ${rowsMax}`;
+/** What identifies a file, in a form that is the same for its path and its journal entry. Either part may be empty. */
+interface FileKey {
+  /** Each number is padded, so that versions compare as strings. */
+  readonly version: string;
+  readonly description: string;
 }
 
-/** A table can't be read if its key needs a collation that only the application has, for example. */
-function nullIfUnreadable(error: unknown): null {
-  if (hasCode(error, "SQLITE_UNKNOWN")) return null;
-  throw error;
+/** Matches Flyway's `V1_2__`, Diesel's `2024-01-31-120000`, or plain and dotted numbers with Postgrator's `.do`. */
+const versionPattern = /^[vu]?(\d[\d._]*(?=__)|\d{4}-\d\d-\d\d[\d-]*|\d+(?:\.\d+)*)(?:\.do\b)?/;
+
+function keyOf(name: string): FileKey {
+  const path = foldCase(name).replace(/(?:[./]up|\/migration)?\.sql$/, "");
+  const stem = path.slice(path.lastIndexOf("/") + 1);
+  const [prefix = "", version = ""] = versionPattern.exec(stem) ?? [];
+  const numbers = version.replaceAll("-", "").match(/\d+/g) ?? [];
+  return {
+    version: numbers.map((number) => number.padStart(20, "0")).join("."),
+    description: stem.slice(prefix.length).replace(/[\s._-]/g, ""),
+  };
 }
 
-async function tablesNaming(
-  target: MigrationTarget,
-  tables: readonly Table[],
-  fileNames: readonly string[],
-  tablesPerQuery = tablesPerQueryMax,
-): Promise<string[]> {
-  const afterLastSlash = "substr(value, length(rtrim(value, replace(value, '/', ''))) + 1)";
-  const found: string[] = [];
-  for (let at = 0; at < tables.length; at += tablesPerQuery) {
-    const some = tables.slice(at, at + tablesPerQuery);
-    const samples = some.map(
-      (table) => `SELECT ${quotedText(table.name)} AS name, texts FROM (${textsQuery(table, searchedRowsMax)})`,
-    );
-    const query = `SELECT DISTINCT name FROM (${samples.join(" UNION ALL ")}) CROSS JOIN temp.json_each(texts)
-      WHERE lower(${afterLastSlash}) IN (${fileNames.map(quotedText)})`;
-    const rows = await readRows<{ name: string }>(target, query).catch(nullIfUnreadable);
-    if (rows !== null) found.push(...rows.map(({ name }) => name));
-    else if (some.length > 1) found.push(...(await tablesNaming(target, some, fileNames, 1)));
-  }
-  return found;
-}
+/** Pages without HTTPS lack Web Crypto, and get an empty text. */
+const hashOf = async (text: string): Promise<string> =>
+  hexOf(new Uint8Array(await crypto.subtle?.digest("SHA-256", new TextEncoder().encode(text))));
 
-/** Returns each column as a journal, and also each together with the next, as some tools keep a file's number and description apart. */
-async function readCandidates(target: MigrationTarget, table: Table): Promise<Journal[]> {
-  const found = await readRows<{ texts: string }>(target, textsQuery(table, entriesMax)).catch(nullIfUnreadable);
-  const rows = (found ?? []).map(({ texts }): string[] =>
-    JSON.parse(texts).map((text: string) => text.replace(dottedPath, "")),
+/** A checkout may have changed the line ends. */
+const hashesOf = (sql: string): Promise<string[]> =>
+  Promise.all(["$&", "\n", "\r\n"].map((lineEnd) => hashOf(sql.replace(/\r?\n/g, lineEnd))));
+
+type Rule = (entry: Entry & FileKey, file: FileKey & { readonly hashes: readonly string[] }) => boolean;
+
+const hasNumber: Rule = (entry, file) => entry.version !== "" && entry.version === file.version;
+const isTimestamp = (version: string): boolean => Number(version) > 10_000_000;
+const hasName: Rule = (entry, file) =>
+  entry.version === file.version &&
+  (entry.description === "" ? isTimestamp(entry.version) : entry.description === file.description);
+const identifies: Rule = (entry, file) =>
+  entry.hash === null ? hasName(entry, file) : file.hashes.includes(entry.hash);
+
+/** The surest rule comes first, because two files may have the same SQL or the same number. */
+const rules: readonly (readonly [Rule, Evidence])[] = [
+  [(entry, file) => identifies(entry, file) && hasNumber(entry, file), "named"],
+  [identifies, "named"],
+  [(entry, file) => hasNumber(entry, file) && isTimestamp(file.version), "edited"],
+  [hasNumber, "numbered"],
+];
+
+async function compare(table: string, rows: readonly Entry[], steps: readonly KnownStep[]): Promise<Journal> {
+  const files = await Promise.all(
+    steps.map(async ({ name, sql }) => ({ ...keyOf(name ?? ""), hashes: await hashesOf(sql) })),
   );
-  // A single row such as (1, 'init') could belong to any set of files.
-  const widths = rows.length > 1 ? [1, 2] : [1];
-  return widths.flatMap((width) =>
-    table.columns.map((_, at) => ({
-      table: table.name,
-      entries: rows.map((row) => ({ name: row.slice(at, at + width).join("__"), hasFailed: 0, coversEarlier: 0 })),
-      isCandidate: true,
-    })),
-  );
+  const entries = rows.map((row) => ({ ...row, ...keyOf(row.name) }));
+  const unpaired = new Set(entries);
+  const found = new Map<number, Evidence>();
+  for (const [rule, evidence] of rules)
+    for (const entry of unpaired) {
+      const at = files.findIndex((file, index) => !found.has(index) && rule(entry, file));
+      if (at < 0) continue;
+      found.set(at, entry.hasFailed ? "failed" : evidence);
+      unpaired.delete(entry);
+    }
+  const isCovered = ({ version }: FileKey): boolean =>
+    version !== "" && entries.some((entry) => entry.coversEarlier && version < entry.version);
+  const evidence = files.map((file, at) => found.get(at) ?? (isCovered(file) ? "numbered" : "absent"));
+  // Flyway's repeatable files come last, and run again after a pending step.
+  const isRepeated = (at: number): boolean =>
+    steps[at]?.isUnordered === true && evidence.slice(0, at).includes("absent");
+  return { table, steps: evidence.map((one, at) => (isRepeated(at) ? "absent" : one)), hasOthers: unpaired.size > 0 };
 }

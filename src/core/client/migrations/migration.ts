@@ -1,8 +1,9 @@
 import { messageOf } from "../../base/mod.ts";
 import { anyCopy, failure, hasCode, type MigrateAllOptions, type Migrated, type MigrationStep } from "../calls/mod.ts";
-import { type KnownStep, knownSteps, labelOf } from "./known-steps.ts";
+import { readJournals } from "./journals.ts";
+import { type KnownStep, knownSteps } from "./known-steps.ts";
 import type { Surrounding } from "./orphans.ts";
-import { type Plan, type PlanOptions, planMigration, rowOf, startsOver } from "./plan.ts";
+import { type Plan, planMigration, rowOf } from "./plan.ts";
 import {
   countingStatements,
   guardStatements,
@@ -14,12 +15,10 @@ import {
 } from "./record.ts";
 import { type ParsedStep, parseStep } from "./steps.ts";
 import type { MigrationTarget } from "./target.ts";
-import { otherToolRefusal } from "./tools.ts";
-import { droppingViews } from "./traces.ts";
 import { runStep } from "./transaction.ts";
 
 /** The library's options, and those that only `quolite migrate` uses. */
-export interface RunnerOptions extends MigrateAllOptions, PlanOptions {
+export interface RunnerOptions extends MigrateAllOptions {
   /** Changes nothing, and returns what a real run would. */
   readonly dryRun?: boolean | undefined;
   /** Called with each database's first plan. */
@@ -27,7 +26,7 @@ export interface RunnerOptions extends MigrateAllOptions, PlanOptions {
 }
 
 const publicOptions = ["baseline", "outOfOrder", "allowAhead", "repair", "liftTimeout", "signal", "onWarning"];
-const commandOptions = ["countedNames", "dryRun", "onPlan"];
+const commandOptions = ["dryRun", "onPlan"];
 const attemptsMax = 3;
 /** The guard makes it safe to repeat a step after these errors. */
 const transientCodes = ["OUTCOME_UNKNOWN", "UNAVAILABLE", "SQLITE_BUSY"];
@@ -72,8 +71,10 @@ export class Migration {
     const to = await this.#follow(target, state, plan);
     // This read waits until the steps have reached the copy.
     if (target.readsCopy) await readState(target);
-    const wasBehind = to !== state.version || (plan.type === "run" && plan.pending.length > 0);
-    return { from: state.version, to, wasBehind };
+    // A version without a record may be the application's own.
+    const from = Math.max(0, Math.min(state.version, state.record.length));
+    const wasBehind = to !== from || (plan.type === "run" && plan.pending.length > 0);
+    return { from, to, wasBehind };
   }
 
   /** A copy that has had all steps needs no leader to confirm that. Returns null for any other. */
@@ -88,58 +89,54 @@ export class Migration {
   }
 
   async #plan(target: MigrationTarget, state: MigrationState): Promise<Plan> {
-    const { baseline, repair } = this.options;
-    const plan = planMigration(state, this.steps, this.options);
     const isForeign = state.hasTables && state.record.length === 0;
-    const mayRepeatSteps = isForeign && repair === undefined && state.version < this.steps.length;
-    const warn = (text: string): void => this.#warn(target, [text]);
-    const message = mayRepeatSteps ? await otherToolRefusal(target, this.steps, state.version, baseline, warn) : null;
-    return message === null ? plan : { ...plan, type: "conflict", message };
+    return planMigration(state, this.steps, this.options, isForeign ? await readJournals(target, this.steps) : []);
   }
 
   /** Carries out a plan, and makes a new one whenever another run has been faster. Returns the final version. */
   async #follow(target: MigrationTarget, planned: MigrationState, plan: Plan): Promise<number> {
     if (plan.type === "conflict") throw failure("VERSION_UNKNOWN", plan.message);
     if (plan.type === "ahead") return planned.version;
-    for (const step of plan.pending) this.#parse(step);
+    // A baseline or a repair would record an unreadable file with a hash that is not its own.
+    const isHashUnknown = (step: KnownStep): boolean => !step.isReadable && plan.applied.get(step)?.hash === step.hash;
+    for (const step of [...this.steps.filter(isHashUnknown), ...plan.pending]) this.#parse(step);
     if (this.options.dryRun) return this.steps.length;
+    const startAgain = async (found: MigrationState): Promise<number> =>
+      this.#follow(target, found, await this.#plan(target, found));
     let state = planned;
     let record = [...plan.applied.values()];
-    let found = plan.pending.length === 0 ? await this.#commitRecord(target, state, record) : null;
     for (const step of plan.pending) {
       record = [...record, rowOf(step)];
-      const warn = (text: string): void => this.#warn(target, [`${labelOf(step)}: ${text}`]);
-      found = await this.#commitStep({ ...target, warn }, state, step, record).catch((error: unknown) => {
+      const outcome = await this.#commitStep(target, state, step, record).catch((error: unknown) => {
         this.options.signal?.throwIfAborted();
         throw inStep(error, step);
       });
-      if (found !== null) break;
-      state = { ...state, version: record.length, record };
+      if (!outcome.isAsPlanned) return startAgain(outcome.state);
+      state = outcome.state;
     }
-    return found === null ? record.length : this.#follow(target, found, await this.#plan(target, found));
+    const found = await this.#commitRecord(target, state, record);
+    return found === null ? record.length : startAgain(found);
   }
 
-  /** A full database has no room to begin a record, and the step may be the one that frees some. It is then only counted. */
+  /**
+   * A full database that is being adopted has no room to begin a record, and the step may be the one that frees some. The version then
+   * counts the step, so that no later run can repeat it with the same baseline.
+   */
   async #commitStep(
     target: MigrationTarget,
     state: MigrationState,
     step: KnownStep,
     record: readonly RecordedStep[],
-  ): Promise<MigrationState | null> {
+  ): Promise<{ readonly isAsPlanned: boolean; readonly state: MigrationState }> {
+    const version = record.length;
     try {
-      // Leftover views go with the first step, because a run that resumes later no longer starts over.
-      const hasLeftovers = startsOver(state) && state.record.length > 0;
-      const parsed = hasLeftovers
-        ? parseStep(droppingViews(this.steps.map(({ sql }) => sql)) + step.sql)
-        : this.#parse(step);
-      return await commit(target, state, parsed, recording(state, record));
+      const found = await commit(target, state, this.#parse(step), recording(state, record));
+      return { isAsPlanned: found === null, state: found ?? { ...state, version, record } };
     } catch (error) {
-      if (!hasCode(error, "SQLITE_FULL") || state.record.length > 0 || this.options.repair !== undefined) throw error;
-      const counted = { ...state, version: record.length };
-      // The next run must be able to tell from the count alone that this step was the last.
-      const { applied } = planMigration(counted, this.steps, this.options);
-      if ([...applied.keys()].at(-1) !== step) throw error;
-      return (await commit(target, state, this.#parse(step), countingStatements(state, record.length))) ?? counted;
+      const hasBaseline = state.record.length === 0 && Boolean(this.options.baseline) && step.number > 1;
+      if (!hasCode(error, "SQLITE_FULL") || !hasBaseline || this.options.repair !== undefined) throw error;
+      const found = await commit(target, state, this.#parse(step), countingStatements(state, version));
+      return { isAsPlanned: found === null, state: found ?? { ...state, version } };
     }
   }
 
@@ -154,7 +151,8 @@ export class Migration {
       this.options.signal?.throwIfAborted();
       if (state.version !== record.length || this.options.repair !== undefined) throw error;
       // An application must still start if its database is up to date, but full or read-only.
-      this.#warn(target, [`all steps are applied, but recording them has failed: ${messageOf(error)}`]);
+      const failed = `all steps are applied, but recording them has failed: ${messageOf(error)}`;
+      this.#warn(target, [state.record.length > 0 ? failed : `${failed}. Pass -baseline ${record.length} next time`]);
       return null;
     }
   }

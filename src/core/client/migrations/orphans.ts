@@ -4,7 +4,7 @@
  * Most databases have no violations, so the first attempt uses SQLite's own check. If that finds one, the step is rolled
  * back and runs again, between statements that compare the orphans before and after it. Rowids don't survive a rebuild, so
  * the comparison counts the orphans for each missing value. The old counts are kept in ordinary tables that exist only
- * within the transaction, because a request with temporary tables needs a session.
+ * within the transaction, because a request with temporary tables needs a session. A change stream reports them as `SCHEMA` changes.
  */
 import { quotedName, quotedText } from "../../sql/words/mod.ts";
 import { failure } from "../calls/mod.ts";

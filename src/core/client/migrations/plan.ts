@@ -2,16 +2,15 @@
  * Decides which steps a database still needs. Version control adds files in the middle, edits, renames and removes them, so a position
  * doesn't identify a step. Each recorded step is therefore paired with a given one: by its SQL first, because renumbering hands a name to
  * another file, and otherwise by its name. A step without a partner is pending. A recorded step without one stops the migration, because
- * a pending step may contain it, as after a squash. Only steps that the version counts and the record lacks are trusted by position.
+ * a pending step may contain it, as after a squash. So does a partner with other SQL, because the database lacks what the step now says.
  */
 import type { MigrateOptions } from "../calls/mod.ts";
+import { adopt } from "./adoption.ts";
+import type { Journal } from "./journals.ts";
 import { type KnownStep, labelOf } from "./known-steps.ts";
-import { hashOfTokens, type MigrationState, type RecordedStep } from "./record.ts";
+import type { MigrationState, RecordedStep } from "./record.ts";
 
-export interface PlanOptions extends Pick<MigrateOptions, "baseline" | "outOfOrder" | "allowAhead" | "repair"> {
-  /** The files as quolite 0.5.0 counted them, in another order or with some that are no steps. Default: the steps. */
-  readonly countedNames?: readonly string[] | undefined;
-}
+export type PlanOptions = Pick<MigrateOptions, "baseline" | "outOfOrder" | "allowAhead" | "repair">;
 
 /** The steps that a database has had, in that order, with their rows for the record. */
 type Applied = ReadonlyMap<KnownStep, RecordedStep>;
@@ -26,29 +25,41 @@ type Pairs = ReadonlyMap<RecordedStep, KnownStep>;
 
 export const rowOf = ({ name, hash }: KnownStep): RecordedStep => ({ name, hash, editedHash: null });
 
-const hasSameSql = (row: RecordedStep, { hash }: KnownStep): boolean => row.hash === hash || row.editedHash === hash;
+const hasSameSql = ({ hash, editedHash }: RecordedStep, step: KnownStep): boolean =>
+  step.matches(hash) || (editedHash !== null && step.matches(editedHash));
+const isEdited = (row: RecordedStep, step: KnownStep): boolean => step.isReadable && !hasSameSql(row, step);
 const withRows = (steps: readonly KnownStep[]): Applied => new Map(steps.map((step) => [step, rowOf(step)]));
 
 /** Recorded steps run again only in a database that has no table left, and whose version no longer counts them all. */
 export const startsOver = ({ version, hasTables, record }: MigrationState): boolean =>
-  !hasTables && (version === 0 || (version > 0 && version < record.length));
+  !hasTables && (record.length === 0 || version < record.length);
 
-export function planMigration(state: MigrationState, steps: readonly KnownStep[], options: PlanOptions): Plan {
+/** `journals` are those of other tools, which matter only in a database with tables and without a record. */
+export function planMigration(
+  state: MigrationState,
+  steps: readonly KnownStep[],
+  options: PlanOptions,
+  journals: readonly Journal[] = [],
+): Plan {
   const { version, record } = state;
-  const { baseline = 0, repair } = options;
+  const { baseline, repair } = options;
   if (startsOver(state)) {
     const warnings = baseline || repair ? [noEffect(repair ? "repair" : "baseline", "is empty")] : [];
     return planRest(new Map(), warnings, steps, options);
   }
-  if (version === 0 && record.length === 0)
-    return planRest(withRows(steps.slice(0, repair ?? baseline)), [], steps, options);
+  if (record.length === 0) {
+    if (repair !== undefined) return planRest(withRows(steps.slice(0, repair)), [], steps, options);
+    const adoption = adopt({ steps, journals, version, baseline });
+    if (adoption.type === "refused")
+      return { type: "conflict", message: adoption.message, applied: new Map(), warnings: [] };
+    return planRest(withRows(steps.slice(0, adoption.count)), adoption.warnings, steps, options);
+  }
   const pairs = pairSteps(record, steps);
   const plan = planByHistory(state, pairs, steps, options);
   if (repair === undefined) return plan;
   // A repair that has been done must not be done again, because it could forget later steps.
-  const isRepaired = steps.slice(0, repair).every((step) => plan.applied.get(step)?.hash === step.hash);
-  if (isRepaired && record.length > 0 && plan.type !== "conflict")
-    return { ...plan, warnings: [...plan.warnings, noEffect("repair", "has recorded those steps")] };
+  const isRepaired = plan.type !== "conflict" && steps.slice(0, repair).every((step) => plan.applied.has(step));
+  if (isRepaired) return { ...plan, warnings: [...plan.warnings, noEffect("repair", "has recorded those steps")] };
   return planRepair(state, pairs, steps, options);
 }
 
@@ -78,7 +89,7 @@ function pairSteps(record: readonly RecordedStep[], steps: readonly KnownStep[])
   return pairs;
 }
 
-/** Returns the paired steps with their updated rows, and warnings about those that have changed. */
+/** Returns the paired steps with their rows under today's names, and warnings about those that were renamed. */
 function pairedSteps(rows: readonly RecordedStep[], pairs: Pairs): { applied: Applied; warnings: string[] } {
   const applied = new Map<KnownStep, RecordedStep>();
   const warnings: string[] = [];
@@ -86,58 +97,50 @@ function pairedSteps(rows: readonly RecordedStep[], pairs: Pairs): { applied: Ap
     const step = pairs.get(row);
     if (step === undefined) continue;
     const name = step.name ?? row.name;
-    const editedHash = step.hash === row.hash ? null : step.hash;
-    applied.set(step, { name, hash: row.hash, editedHash });
+    applied.set(step, { ...row, name });
     if (row.name !== null && name !== row.name)
       warnings.push(`${row.name} was renamed to ${name} after it was applied, and doesn't run again`);
-    if (editedHash === null) continue;
-    // 0.6.0 recorded an empty step if it took a file's header for the start of a down section.
-    const cure = row.hash === hashOfTokens("") ? ": it was recorded as empty, so move its SQL to a new step" : "";
-    warnings.push(`${labelOf(step)} was edited after it was applied, and doesn't run again${cure}`);
   }
   return { applied, warnings };
 }
 
 function planByHistory(state: MigrationState, pairs: Pairs, steps: readonly KnownStep[], options: PlanOptions): Plan {
   const { version, record } = state;
-  const { applied: recorded, warnings } = pairedSteps(record, pairs);
-  const conflict = (message: string): Plan => ({ type: "conflict", message, applied: recorded, warnings });
-  if (options.baseline !== undefined) warnings.push(noEffect("baseline", "has been migrated before"));
+  const { applied, warnings } = pairedSteps(record, pairs);
+  const conflict = (message: string): Plan => ({ type: "conflict", message, applied, warnings });
+  if (options.baseline) warnings.push(noEffect("baseline", "has been migrated before"));
   if (version < record.length) return conflict(lowVersionAdvice(state, pairs));
+  if (version > record.length) return conflict(highVersionAdvice(state, steps));
   const firstGone = record.findIndex((row) => !pairs.has(row));
-  const counted = firstGone < 0 ? countedSteps(version - record.length, recorded, steps, options) : [];
-  if (counted === null)
-    return conflict(
-      `version ${version} doesn't tell which of these files were applied: ${repairAdvice(steps, [estimatedCount(version, steps, options)])}`,
-    );
-  const trusted = counted.filter((step) => step !== undefined);
-  const applied = new Map([...recorded, ...withRows(trusted)]);
-  if (record.length > 0 && trusted.length > 0)
-    warnings.push(
-      `user_version is ${version}, so these count as applied without a record: ${trusted.map(labelOf).join(", ")}`,
-    );
-  if (recorded.size + counted.length === version) return planRest(applied, warnings, steps, options);
+  if (firstGone < 0) return planRest(applied, warnings, steps, options);
 
-  const gone = firstGone < 0 ? `step ${version}` : (record[firstGone]?.name ?? `step ${firstGone + 1}`);
+  const gone = record[firstGone]?.name ?? `step ${firstGone + 1}`;
   const repairCure = repairAdvice(steps, replacingCounts(record, pairs, steps));
   // After a deployment is rolled back, only the steps that were applied last are unknown.
-  const isAhead = applied.size === steps.length && (firstGone < 0 || firstGone === recorded.size);
+  const isAhead = applied.size === steps.length && firstGone === applied.size;
   if (!isAhead)
     return conflict(`${gone} was applied, but is gone: put it back, or after a squash or revert ${repairCure}`);
   const ahead = `the database has version ${version}, but the steps end at ${steps.length}`;
-  if (options.allowAhead) return { type: "ahead", applied, warnings: [...warnings, ahead] };
+  if (options.allowAhead) {
+    const plan = planRest(applied, [...warnings, ahead], steps, options);
+    return plan.type === "conflict" ? plan : { ...plan, type: "ahead" };
+  }
   warnings.push(
     `${gone} was applied, but is gone: after a rollback pass -allow-ahead (allowAhead), or after a squash ${repairCure}`,
   );
   return conflict(ahead);
 }
 
+const highVersionAdvice = ({ version, record }: MigrationState, steps: readonly KnownStep[]): string =>
+  `user_version is ${version}, but only ${record.length} steps are recorded: set PRAGMA user_version=${record.length} ` +
+  `if the database has had no others, or else ${repairAdvice(steps, [version])}`;
+
 /** Either the version or the record is wrong, and the wrong cure skips or repeats steps. So each cure comes with its condition. */
 function lowVersionAdvice({ version, record }: MigrationState, pairs: Pairs): string {
   const found = `user_version is ${version}, but ${record.length} steps are recorded`;
   const raise = `set PRAGMA user_version=${record.length} if the database has had all of them`;
   if (version <= 0)
-    return `${found}: ${raise}, as after loading a dump by sqlite3. Otherwise set user_version to the number of steps that it has had`;
+    return `${found}: ${raise}, as after loading a dump by sqlite3. Otherwise set user_version to the number of steps that it has had, or drop all tables and views to start over`;
   const isInOrder = record.slice(0, version).every((row) => (pairs.get(row)?.number ?? Infinity) <= version);
   const shorten = isInOrder
     ? `pass -repair ${version}`
@@ -169,31 +172,6 @@ function replacingCounts(record: readonly RecordedStep[], pairs: Pairs, steps: r
   return last === undefined ? [end + 1, end] : [Math.max(end, last.number)];
 }
 
-/** Converts a version that also counts undo scripts and unordered files, assuming that the undo scripts are spread evenly. */
-function estimatedCount(version: number, steps: readonly KnownStep[], { countedNames }: PlanOptions): number {
-  const unordered = steps.filter((step) => step.isUnordered).length;
-  const shareOfSteps = (steps.length - unordered) / Math.max(1, (countedNames ?? steps).length - unordered);
-  return Math.round((version - unordered) * shareOfSteps);
-}
-
-/** Returns the `count` files that follow the recorded ones, with undefined for one that is no step. Null if positions can't be trusted. */
-function countedSteps(
-  count: number,
-  recorded: Applied,
-  steps: readonly KnownStep[],
-  { countedNames }: PlanOptions,
-): readonly (KnownStep | undefined)[] | null {
-  if (count === 0) return [];
-  const byName = new Map(steps.map((step) => [step.name, step]));
-  const files: readonly (KnownStep | undefined)[] = countedNames?.map((name) => byName.get(name)) ?? steps;
-  // A new step brings its undo script, which may sort before the older steps.
-  if (files.includes(undefined) && count !== files.length) return null;
-  // New steps are also added before an unordered one, which may therefore be among those that were counted.
-  if (files.slice(recorded.size + count).some((step) => step?.isUnordered)) return null;
-  const start = files.findLastIndex((step) => step !== undefined && recorded.has(step)) + 1;
-  return files.slice(start, start + count);
-}
-
 /** The first steps replace the history. Later ones stay applied if they are recorded, so that too low a number repeats nothing. */
 function planRepair(state: MigrationState, pairs: Pairs, steps: readonly KnownStep[], options: PlanOptions): Plan {
   const { version, record } = state;
@@ -202,10 +180,10 @@ function planRepair(state: MigrationState, pairs: Pairs, steps: readonly KnownSt
   const isUndone = version === repair && version < record.length;
   // A squash frees names for new steps.
   const mayReuseNames =
-    pairs.size < record.length || [...pairs].some(([row, step]) => step.number <= repair && !hasSameSql(row, step));
+    pairs.size < record.length || [...pairs].some(([row, step]) => step.number <= repair && isEdited(row, step));
   const later = record.filter((row) => {
     const step = pairs.get(row);
-    return !isUndone && step !== undefined && step.number > repair && (hasSameSql(row, step) || !mayReuseNames);
+    return !isUndone && step !== undefined && step.number > repair && !(mayReuseNames && isEdited(row, step));
   });
   const { applied, warnings } = pairedSteps(later, pairs);
   const paired = new Set(pairs.values());
@@ -223,10 +201,20 @@ function planRest(
   steps: readonly KnownStep[],
   { outOfOrder }: PlanOptions,
 ): Plan {
+  const edited = steps.filter((step) => isEdited(applied.get(step) ?? rowOf(step), step));
+  const lastEdited = edited.at(-1);
+  if (lastEdited !== undefined) {
+    const message =
+      `the SQL of ${edited.map(labelOf).join(", ")} was edited after it was applied: restore it, and put the change into a new step. ` +
+      `Only if the database already has the change, ${repairAdvice(steps, [lastEdited.number])}`;
+    return { type: "conflict", message, applied, warnings };
+  }
   const pending = steps.filter((step) => !applied.has(step));
   const [first] = pending;
   const later = first && steps.slice(first.number).find((step) => applied.has(step) && !step.isUnordered);
-  if (first === undefined || later === undefined || outOfOrder) return { type: "run", applied, pending, warnings };
+  // Why a step can't run at all matters more than its position, and the runner reports that.
+  const mayRun = outOfOrder || pending.some(({ refusal }) => refusal !== undefined);
+  if (first === undefined || later === undefined || mayRun) return { type: "run", applied, pending, warnings };
   const message =
     `${labelOf(first)} is new, but comes before ${labelOf(later)}, which was applied: ` +
     "move it to the end, or pass -out-of-order (outOfOrder) to apply it now";

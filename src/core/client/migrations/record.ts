@@ -11,14 +11,14 @@ export interface RecordedStep {
   /** Null for a step that was given as a string. */
   readonly name: string | null;
   readonly hash: string;
-  /** The hash that the step last had, if it was edited after it ran. It identifies the step after a later rename. */
+  /** The hash of an edit that a release up to 0.8.0 has accepted. */
   readonly editedHash: string | null;
 }
 
 export interface MigrationState {
   /** `PRAGMA user_version`. */
   readonly version: number;
-  /** Without a record, views count too, because they can't be leftovers of steps. */
+  /** Views count too. */
   readonly hasTables: boolean;
   readonly record: readonly RecordedStep[];
 }
@@ -44,7 +44,7 @@ export function hashOfTokens(sql: string): string {
 // The prefix `temp.` keeps a table of the same name from hiding a PRAGMA function.
 const stateQuery = (record: string): string =>
   `SELECT user_version AS version, ${record} AS record, ` +
-  `EXISTS(SELECT 1 FROM sqlite_schema WHERE (type = 'table' OR ${record} = '[]') AND tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB 'quolite_*') AS hasTables ` +
+  "EXISTS(SELECT 1 FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB 'quolite_*') AS hasTables " +
   "FROM temp.pragma_user_version";
 const recordQuery =
   "(SELECT json_group_array(json_object('name', name, 'hash', hash, 'editedHash', edited_hash) ORDER BY position) FROM quolite_migrations)";

@@ -63,7 +63,7 @@ export class StepScope {
   readonly renumbered = new Set<string>();
   /** The statements that ask for foreign keys and can set off an action that writes, each with the nearest cause of one. */
   readonly cascading = new Map<StepStatement, "replace" | "other">();
-  /** The statements that ask for foreign keys, and whose DELETE or UPDATE can meet a RESTRICT. */
+  /** The statements that ask for foreign keys, and can meet a RESTRICT. */
   readonly restricted = new Set<StepStatement>();
   /** The tables with a new key that has no values, so that only its definition can be wrong. */
   readonly withEmptyKey = new Set<string>();
@@ -187,7 +187,7 @@ export class StepScope {
       // A column outside the primary key may be generated from any other.
       if (!this.#mayChangePrimaryKey(write) && one.parentColumns.every((name) => primaryKey.includes(name))) return [];
       if (one.effect === "restrict") {
-        if (cause !== "replace" && !statement.defersForeignKeys) this.restricted.add(statement);
+        if (!statement.defersForeignKeys) this.restricted.add(statement);
         return [];
       }
       if (!this.cascading.has(statement)) this.cascading.set(statement, cause);

@@ -102,11 +102,10 @@ export class TenantMigration {
     await forEachConcurrently(names, async (name) => {
       const state = await readState(this.#targetOf(name));
       const { version, record } = state;
-      const hashes = new Set(record.map(({ hash }) => hash));
-      const isRecorded = steps.slice(0, repair).every(({ hash }) => hashes.has(hash));
+      const isRecorded = steps.slice(0, repair).every((step) => record.some(({ hash }) => step.matches(hash)));
       if (isRecorded || startsOver(state)) return;
       const usual = planMigration(state, steps, { ...options, repair: undefined });
-      if (version > 0 && usual.type === "run" && usual.pending.some(({ number }) => number <= repair))
+      if (record.length > 0 && usual.type === "run" && usual.pending.some(({ number }) => number <= repair))
         throw failure(
           "VERSION_UNKNOWN",
           `${name} lacks steps that the repair would record: migrate it without a repair first`,

@@ -2,8 +2,8 @@
  * Runs one step of a migration. Its transaction is a single request, so that no lock is held across a round trip.
  *
  * Foreign keys are off, so that dropping a table for a rebuild deletes no children. After the step's `PRAGMA foreign_keys=ON`, they are on
- * for each statement whose DELETE or UPDATE can set off an action. Many steps have that PRAGMA out of habit, and a REPLACE of a parent row
- * would then delete its children. So a REPLACE gets its actions only if the step fails without them.
+ * for each statement that can set off an action. Many steps have that PRAGMA out of habit, and a REPLACE of a parent row would then delete
+ * its children, while others rely on that. So a step is refused if the actions of a REPLACE would change any row.
  */
 import { protocolTexts } from "../../base/mod.ts";
 import {
@@ -48,8 +48,6 @@ interface StepRun {
   readonly outer: Surrounding;
 }
 
-/** Unlike a timeout or a full disk, these errors of a statement can come from rows that an action would have changed. */
-const dataErrorCodes = ["SQLITE_CONSTRAINT", "SQLITE_MISMATCH", "SQLITE_UNKNOWN"];
 const schemaChanged = "another client has changed the schema";
 const plain = (...texts: readonly string[]): Statement[] => texts.map((sql) => ({ sql }));
 
@@ -105,30 +103,28 @@ async function runChecked(run: StepRun, body: readonly Statement[], scope: StepS
   return check === null ? outcome : attempt(run, body, check);
 }
 
-/** Runs the statements with their actions, except for those of a REPLACE that the step doesn't need. */
-async function runWithActions(run: StepRun, { statements }: ParsedStep, scope: StepScope): Promise<Outcome> {
+/** Rehearses the step with and without the actions of its REPLACE statements, and throws if one of them writes other rows. */
+async function refuseCascadingReplace(run: StepRun, { statements }: ParsedStep, scope: StepScope): Promise<void> {
   const replacing = statements.filter((one) => scope.cascading.get(one) === "replace");
-  const body = statements.flatMap((one) => (replacing.includes(one) ? one : withActions(one, scope)));
-  const last = replacing.at(-1);
-  if (last === undefined) return runChecked(run, body, scope);
-  const withAll = statements.flatMap((one) => withActions(one, scope));
-  // The rehearsal is always rolled back. It only serves the warning, so its failure must not stop the step.
-  const rehearsal = withAll.slice(0, withAll.indexOf(last) + 1);
-  const rehearsed = await attempt(run, rehearsal, { before: [], after: [raise("'a rehearsal'")] }).catch(() => null);
-  const outcome = await runChecked(run, body, scope);
-  if (outcome.type !== "committed") {
-    const { type, error } = outcome;
-    const isDataError = error.stepLine !== undefined && dataErrorCodes.some((code) => hasCode(error, code));
-    return type === "violation" || isDataError ? runChecked(run, withAll, scope) : outcome;
-  }
-  const rehearsedRows = (one: Statement): number | undefined => rehearsed?.results[withAll.indexOf(one)]?.rows_written;
-  const first = replacing.find((one) => outcome.results[body.indexOf(one)]?.rows_written !== rehearsedRows(one));
-  if (first !== undefined)
-    run.target.warn(
-      `foreign key actions such as ON DELETE CASCADE ${rehearsedRows(first) === undefined ? "might" : "would"} have changed rows ` +
-        `at line ${first.line}, but did not run for REPLACE: if needed, delete or update them in a new step`,
-    );
-  return outcome;
+  if (replacing.length === 0) return;
+  const rehearsed = statements.slice(0, statements.findLastIndex((one) => replacing.includes(one)) + 1);
+  const rowsWritten = async (body: readonly Statement[]): Promise<(number | undefined)[]> => {
+    const { results } = await attempt(run, body, { before: [], after: [raise("'a rehearsal'")] });
+    return replacing.map((one) => results[body.indexOf(one)]?.rows_written);
+  };
+  const acting = await rowsWritten(rehearsed.flatMap((one) => withActions(one, scope)));
+  const inert = await rowsWritten(
+    rehearsed.flatMap((one) => (replacing.includes(one) ? one : withActions(one, scope))),
+  );
+  // If a statement has failed, the real run reports that.
+  const first = replacing.find(
+    (_, at) => acting[at] !== inert[at] && acting[at] !== undefined && inert[at] !== undefined,
+  );
+  if (first === undefined) return;
+  const message =
+    "after PRAGMA foreign_keys=ON, this REPLACE would delete or change the rows that refer to the replaced row: " +
+    "write INSERT … ON CONFLICT DO UPDATE to keep them, or DELETE the row first to run the actions";
+  throw Object.assign(failure("SQLITE_CONSTRAINT", message, "SQLITE_CONSTRAINT_FOREIGNKEY"), { stepLine: first.line });
 }
 
 /** Returns whether a statement before the failure has had no actions. Steps for D1 rely on them without asking. */
@@ -147,7 +143,10 @@ export async function runStep(
   const readsSchema = needsSchema(step);
   const schema = readsSchema ? await readRows<SchemaObject>(target, schemaQuery) : [];
   const run = { target, outer: { before: readsSchema ? [...before, schemaGuard(schema)] : before, after } };
-  const outcome = await runWithActions(run, step, new StepScope(step, schema));
+  const scope = new StepScope(step, schema);
+  await refuseCascadingReplace(run, step, scope);
+  const body = step.statements.flatMap((one) => withActions(one, scope));
+  const outcome = await runChecked(run, body, scope);
   if (outcome.type === "committed") return;
   const { error } = outcome;
   if (hasCode(error, "SQLITE_CONSTRAINT") && lackedActions(step, schema, error.stepLine))

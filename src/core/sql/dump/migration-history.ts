@@ -50,7 +50,7 @@ const areRelated = ({ hashes: a }: State, { hashes: b }: State): boolean =>
   a.length > 0 && b.length > 0 && (isPrefix(a, b) || isPrefix(b, a));
 
 const noHistory = (version: number): string =>
-  `the dump has no migration history, and user_version is still ${version}: set it to the number of steps that the loaded tables have had`;
+  `the dump has no migration history, and user_version is still ${version}: set it to the number of steps that the loaded tables have had, and pass that number as the baseline of the next migration`;
 
 function afterDumpWithRecord(script: ScriptSummary, before: State, after: State): Correction | null {
   if (before.version === after.version && isSame(before.rows, after.rows)) return null;

@@ -134,7 +134,11 @@ async function use(place: string, db: Database): Promise<void> {
       const load = () => db.import("people", "name\nAda\n", { key: "import-1" });
       return [await load(), await load(), await db.query("SELECT count(*) FROM people")];
     },
-    migrate: async () => [await db.migrate(steps.slice(0, 1)), await db.migrate(steps), await db.migrate(steps)],
+    migrate: async () => [
+      await db.migrate(steps.slice(0, 1), { baseline: 0 }),
+      await db.migrate(steps),
+      await db.migrate(steps),
+    ],
     "a failing migration": () => db.migrate([...steps, "DELETE FROM missing"]),
     "a database that is ahead of its migrations": () => db.migrate(steps.slice(0, 1)),
     "databases.migrate": async () => {
