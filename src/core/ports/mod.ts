@@ -112,7 +112,7 @@ export {
   type SftpLogin,
   type SftpSession,
 } from "./sftp.ts";
-export type { Completed, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
+export type { Completed, ScriptDecoder, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
 export { type FileReply, startFilesWorker, ThreadFiles } from "./thread-files.ts";
 export { LinkHistory, type TransferTimeout, type TransferWatch, withTransferTimeout } from "./transfer-timeout.ts";
 export type {

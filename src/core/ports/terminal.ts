@@ -7,11 +7,11 @@ export interface Terminal {
   readonly isOutputTerminal: boolean;
   /** Returns the size of the output, or null if it is no terminal. */
   window(): WindowSize | null;
-  /** Waits for the next line. Shows `prompt` only if lines are edited. */
+  /** Waits for the next line. Shows `prompt` only if lines are edited. Throws FileError with `EILSEQ` if the line can't be decoded. */
   readLine(prompt: string): Promise<TerminalInput>;
   /** The next line if it is there already, as after a paste or from a file; else null. */
   readonly nextLine: string | null;
-  /** Whether `arrival` is sure to resolve without any answer from the shell, because the input is a file or a line has begun. */
+  /** Whether `readLine` is sure to end without any answer from the shell, because the input is a file or a line has begun. */
   readonly isLineUnderway: boolean;
   /** Resolves once there is a next line, or the input has ended. */
   arrival(): Promise<void>;
@@ -38,6 +38,12 @@ export interface Completed {
   readonly words: readonly string[];
 }
 
+/** Decodes the next chunk of piped input. With an error, the text is what precedes the bad line, and no chunk may follow. */
+export type ScriptDecoder = (
+  chunk: Uint8Array,
+  isLast: boolean,
+) => { readonly text: string; readonly error: string | null };
+
 export interface TerminalOptions {
   /** Lines in place of the input, which stays unread. Null: none. */
   readonly lines: readonly string[] | null;
@@ -49,6 +55,7 @@ export interface TerminalOptions {
    * is for the line.
    */
   interrupted(): boolean;
+  readonly decode: ScriptDecoder;
   /** Takes piped text from the start of a line, and replaces each lone CR that ends a line with LF. */
   withLineFeeds(text: string): string;
 }

@@ -1,5 +1,5 @@
 import type { Readable } from "node:stream";
-import type { Terminal, TerminalOptions } from "../../core/ports/mod.ts";
+import { FileError, type Terminal, type TerminalOptions } from "../../core/ports/mod.ts";
 
 /**
  * Returns a terminal that reads a pipe or a file. As in `sqlite3`, LF and CRLF end a line. Until the first of them, so does a lone
@@ -9,12 +9,14 @@ export function pipedLines(
   input: Readable,
   isFile: boolean,
   output: Pick<Terminal, "isOutputTerminal" | "window">,
-  withLineFeeds: TerminalOptions["withLineFeeds"],
+  { decode, withLineFeeds }: Pick<TerminalOptions, "decode" | "withLineFeeds">,
 ): Terminal {
   /** The next line comes last. */
   let lines: string[] = [];
   let partialLine = "";
   let hasEnded = false;
+  /** Why the line behind `lines` can't be read. */
+  let fault: string | null = null;
   let hasLineFeed = false;
   /** Whether the last chunk ended its line with a CR, which may be the first half of a CRLF. */
   let isBehindReturn = false;
@@ -24,20 +26,7 @@ export function pipedLines(
     arrived.resolve();
     arrived = Promise.withResolvers();
   };
-  const decoder = new TextDecoder("utf-8", { fatal: true });
-  let isInvalid = false;
-  function decode(chunk?: Uint8Array): string {
-    try {
-      return decoder.decode(chunk, { stream: chunk !== undefined });
-    } catch {
-      [isInvalid, hasEnded] = [true, true];
-      input.destroy();
-      announce([]);
-      return "";
-    }
-  }
-  input.on("data", (chunk: Uint8Array) => {
-    const text = decode(chunk);
+  const append = (text: string): void => {
     const endsAtReturns = !hasLineFeed && !text.startsWith("\n") && text.includes("\r");
     hasLineFeed ||= text.includes("\n");
     partialLine += isBehindReturn ? text.replace(/^\n/, "") : text;
@@ -49,12 +38,17 @@ export function pipedLines(
     if (complete.length === 0) return;
     input.pause();
     announce(complete);
-  });
-  input.on("end", () => {
-    const last = partialLine + decode();
-    hasEnded = true;
-    announce(last === "" ? [] : [last]);
-  });
+  };
+  const receive = (chunk: Uint8Array, isLast: boolean): void => {
+    if (hasEnded) return;
+    const { text, error } = decode(chunk, isLast);
+    append(text);
+    fault = error;
+    hasEnded = isLast || error !== null;
+    if (hasEnded) announce(error === null && partialLine !== "" ? [partialLine] : []);
+  };
+  input.on("data", (chunk: Uint8Array) => receive(chunk, false));
+  input.on("end", () => receive(new Uint8Array(0), true));
   const arrival = async (): Promise<void> => {
     if (lines.length > 0 || hasEnded) return;
     const { promise } = arrived;
@@ -69,14 +63,13 @@ export function pipedLines(
       return lines.at(-1) ?? null;
     },
     get isLineUnderway() {
-      return !hasEnded && (isFile || input.readableLength > 0 || partialLine.trim() !== "");
+      return hasEnded ? fault !== null : isFile || input.readableLength > 0 || partialLine.trim() !== "";
     },
     arrival,
     async readLine() {
       await arrival();
-      if (isInvalid)
-        throw new Error("the input is not valid UTF-8. It may be Windows-1252 or UTF-16: save it as UTF-8");
       const text = lines.pop();
+      if (text === undefined && fault !== null) throw new FileError("EILSEQ", fault);
       return text === undefined ? { type: "end" } : { type: "line", text };
     },
     joinHistory: () => undefined,

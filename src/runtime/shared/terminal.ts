@@ -98,8 +98,7 @@ export function openTerminal(options: TerminalOptions): Terminal {
   const size = (): ReturnType<Terminal["window"]> =>
     output.columns && output.rows ? { columns: output.columns, rows: output.rows } : null;
   if (options.lines !== null) return givenLines([...options.lines], { isOutputTerminal, window: size });
-  if (input.isTTY !== true)
-    return pipedLines(input, isInputFile(), { isOutputTerminal, window: size }, options.withLineFeeds);
+  if (input.isTTY !== true) return pipedLines(input, isInputFile(), { isOutputTerminal, window: size }, options);
   const isInteractive = isOutputTerminal && term !== "" && term !== "dumb";
   const hasPast = isInteractive && historyFile !== null && fs.existsSync(historyFile);
   const past = hasPast ? fs.readFileSync(historyFile, "utf8") : "";

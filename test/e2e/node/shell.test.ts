@@ -106,11 +106,11 @@ test.each(runtimesFor("bun"))(
     const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
     const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
     // A person may read for longer than a node waits for a reader of its log.
-    const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { read -r line; sleep 2; tr -dc 0 | wc -c; }`);
+    const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { sleep 2; tr -dc 0 | wc -c; }`);
     expect(slow.stdout).toMatch(/^ *4\d{5}\n$/);
     expect(pipe(`yes "SELECT 1" | ${shell} | head -n 1`)).toMatchObject({
       status: 0,
-      stdout: "+---+\n",
+      stdout: "1\n",
     });
     const file = join(workspace(), "pets.csv");
     writeFileSync(file, "name;weight\nRex;12,5\n");
@@ -121,12 +121,38 @@ test.each(runtimesFor("bun"))(
   },
 );
 
-test("the shell reports that no node is reachable, and exits with 0 as rqlite's shell does", async () => {
-  const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
-  const ran = spawnSync(program, [...args, "sql", "-p", String(await freePort())], { input: "", encoding: "utf8" });
-  expect([ran.status, ran.stdout]).toEqual([0, "ERR! no host available to perform the request\n"]);
-  expect(ran.stderr).toMatch(/; name a running node with -H and -p, or start one\n$/);
+test("without a reachable node a script exits with 1, and with 0 under the name rqlite", async () => {
+  const port = String(await freePort());
+  const run = ([program = "", ...args]: readonly string[]) =>
+    spawnSync(program, [...args, "-p", port], { input: ".backup nightly.sqlite\n", encoding: "utf8" });
+  const error = "ERR! no host available to perform the request\n";
+  expect(run([...commandFor("node", "src/runtime/node/main.ts"), "sql"])).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringContaining(`; name a running node with -H and -p, or start one\n${error}`),
+  });
+  expect(run(rqliteIn(workspace(), "node"))).toMatchObject({ status: 0, stdout: error });
 });
+
+test.each(runtimesFor("node"))(
+  "a piped script on %s ends at an error or a bad byte, and keeps what came before",
+  async (runtime) => {
+    const { port } = await startNode(anyRuntime);
+    const [program = "", ...args] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
+    const pipe = (script: string) =>
+      spawnSync(program, [...args, "sql", "-p", String(port)], {
+        input: Buffer.from(script, "latin1"),
+        encoding: "utf8",
+      });
+    const start = `CREATE TABLE IF NOT EXISTS t(a);\n${"INSERT INTO t VALUES(1);\n".repeat(3000)}`;
+    for (const [rest, error] of [
+      ["INSERT INTO t VALUES(1, 2);\nDELETE FROM t;\n", /2 values were supplied \(line 3002\)\n$/],
+      ["DELETE FROM t\nWHERE a = '\xfc';\n", /ERR! line 3003 is not valid UTF-8: .*\n$/],
+    ] as const)
+      expect(pipe(start + rest)).toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(error) });
+    expect(pipe("SELECT count(*) FROM t")).toMatchObject({ status: 0, stdout: "6000\n", stderr: "" });
+  },
+);
 
 test("the shell's .sysdump writes each node's diagnostics, and the error of each unreachable node", async () => {
   const silent = `http://127.0.0.1:${await freePort()}`;

@@ -8,7 +8,7 @@ import { modes } from "./result-text.ts";
 import { readScript } from "./script-file.ts";
 import { type ApiResponse, CommandError, hasResults, levels, readAnswer, type Session, upload } from "./session.ts";
 import { type BackupKind, isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
-import { isCommand, isExit, splitScript } from "./statement-lines.ts";
+import { type Entry, isExit, splitScript } from "./statement-lines.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
 
 const switches = ["blobarray", "changes", "forcewrites", "timer"] as const;
@@ -106,34 +106,27 @@ async function boot(session: Session, file: string): Promise<void> {
   session.say("Node booted successfully.");
 }
 
-/** Only `/db/load` checks the foreign keys of such a file at its end. */
-const isExportOfD1 = (text: string): boolean =>
-  ["\n", "\r\n"].some((end) => text.startsWith(`PRAGMA defer_foreign_keys=TRUE;${end}CREATE TABLE `));
-
-/** Returns false if the node has refused the load. */
-async function loadWhole(session: Session, statements: readonly string[]): Promise<boolean> {
-  await session.script.flush();
-  const results = await session.tryLoad([...session.script.settings, ...statements]);
-  for (const result of results ?? []) session.printResult(result, "");
-  return results !== null;
+/** Runs the statements and commands of a file, or with a `file` of null, those of the input. A dump without a transaction is one load. */
+export async function runFile(session: Session, entries: readonly Entry[], file: string | null): Promise<void> {
+  const { script } = session;
+  const texts = entries.map(({ text }) => text);
+  session.place = file;
+  if (!script.isInTransaction && isLooseDump(texts) && (await script.load(texts))) return;
+  await script.include(async () => {
+    for (const { text, line } of entries) {
+      if (session.hasBailed || isExit(text)) return;
+      session.place = file === null ? `line ${line}` : `${file}, line ${line}`;
+      await runLine(session, text);
+    }
+  });
 }
 
-/** Runs the statements and commands of a file. Each begins a line, and may go on in the next ones. */
 async function read(session: Session, file: string): Promise<void> {
   // This refuses a pipe or a missing file.
   openInput(session.files, file).close();
   const script = readScript(session.files, file);
   if (script?.ok === false) throw new CommandError(`${file}: ${script.error}`);
-  const text = script?.value ?? "";
-  if (isExportOfD1(text)) return restore(session, file);
-  const statements = [...splitScript(text)];
-  if (!session.script.isInTransaction && isLooseDump(statements) && (await loadWhole(session, statements))) return;
-  await session.script.include(async () => {
-    for (const statement of statements) {
-      if (session.hasBailed || isExit(statement)) return;
-      await (isCommand(statement) ? runLine(session, statement) : session.script.add(statement));
-    }
-  });
+  await runFile(session, [...splitScript(script?.value ?? "")], file);
 }
 
 /** Returns the reason in place of an answer. */
@@ -356,31 +349,29 @@ export const commandsOf = ({ environment }: Session): Readonly<Record<string, Co
   environment.isRqlite ? rqliteCommands : ownCommands;
 
 /** Returns a command by its name. As in `sqlite3` the start of a name is enough, but only for commands that change nothing. */
-function commandNamed(name: string, session: Session): Command | undefined {
+function commandNamed(name: string, session: Session): Command {
+  const { isRqlite } = session.environment;
   const commands = commandsOf(session);
-  if (Object.hasOwn(commands, name)) return commands[name];
-  const whole =
-    session.environment.isRqlite || name.length < 3 ? undefined : abbreviable.find((own) => own.startsWith(name));
-  return whole === undefined ? undefined : commands[whole];
+  const whole = (isRqlite || name.length < 3 ? null : abbreviable.find((own) => own.startsWith(name))) ?? name;
+  const command = Object.hasOwn(commands, whole) ? commands[whole] : undefined;
+  if (command !== undefined) return command;
+  if (name === "open" && !isRqlite)
+    throw new CommandError(
+      "this shell connects to a node and can't open files. .restore FILE replaces the node's database, and .use NAME goes to a named one",
+    );
+  const similar = nearest(name, Object.keys(commands));
+  throw new CommandError(`there is no command .${name}${similar === null ? "" : `; did you mean .${similar}?`}`);
 }
 
-/** Runs a dot command or SQL. Prints errors of commands. */
+/** Runs a dot command or SQL. Prints errors of commands. Writes may wait for `Script.flush`. */
 export async function runLine(session: Session, line: string): Promise<void> {
   const [, name = "", argument = ""] = /^\.(\w+)(?: (.*))?$/s.exec(line) ?? [];
-  const commands = commandsOf(session);
-  const command = commandNamed(name.toLowerCase(), session);
   try {
-    if (name === "open" && !session.environment.isRqlite)
-      throw new CommandError(
-        "this shell connects to a node and can't open files. .restore FILE replaces the node's database, and .use NAME goes to a named one",
-      );
-    if (command === undefined && name !== "") {
-      const similar = nearest(name.toLowerCase(), Object.keys(commands));
-      throw new CommandError(`there is no command .${name}${similar === null ? "" : `; did you mean .${similar}?`}`);
-    }
-    if (command === undefined) await session.script.add(line);
+    if (name === "") return await session.script.add(line);
     await session.script.flush();
-    await command?.run(session, session.environment.isRqlite ? argument : argument.trim());
+    if (session.hasBailed) return;
+    const command = commandNamed(name.toLowerCase(), session);
+    await command.run(session, session.environment.isRqlite ? argument : argument.trim());
   } catch (error) {
     session.sayError(error);
   }

@@ -60,18 +60,27 @@ export function insertsStatistics(text: string): boolean {
   return statement?.verb === "insert" && statement.table === "sqlite_stat1";
 }
 
+const adminerHeader = /^-- Adminer /;
+const d1Header = "PRAGMA defer_foreign_keys=TRUE;";
+
+/** Whether a loose dump may begin with this statement or comment, so that it has to be read to its end before it runs. */
+export const mayBeginDump = (text: string): boolean =>
+  adminerHeader.test(text) || text === d1Header || (onOwnTable(text)?.verb === "drop" && replacesOwnRows(text));
+
 /**
- * Whether a file replaces the rows of SQLite's own tables outside of a transaction. Its counters only come out right if one load sees all
- * of it. A file that has commands or queries, or that leaves a transaction open, is a script instead. So is one that only inserts counters,
- * which is how people choose a table's first ID.
+ * Whether a file is a dump without a transaction, whose foreign keys and counters only come out right if one load sees all of it. It comes from
+ * Adminer or D1, or replaces the rows of SQLite's own tables. A file that has commands or queries, or that leaves a transaction open, is a script
+ * instead. So is one that only inserts counters, which is how people choose a table's first ID.
  */
 export function isLooseDump(texts: readonly string[]): boolean {
-  if (!texts.some((text) => /sqlite_/i.test(text))) return false;
+  const [first = "", second = ""] = texts;
+  let isLoose = adminerHeader.test(first) || (first === d1Header && second.startsWith("CREATE TABLE "));
+  if (!isLoose && !texts.some((text) => /sqlite_/i.test(text))) return false;
   const statements = texts.flatMap(statementsOf);
   const own = statements.flatMap((text) => onOwnTable(text) ?? []);
-  if (own.every(({ verb, table }) => table === "sqlite_sequence" && verb !== "create" && verb !== "drop")) return false;
+  if (!isLoose && own.every(({ verb, table }) => table === "sqlite_sequence" && verb !== "create" && verb !== "drop"))
+    return false;
   let isInTransaction = false;
-  let isLoose = false;
   for (const text of statements) {
     if (isWrite(text)) isLoose ||= !isInTransaction && replacesOwnRows(text);
     else if (firstWord(text) !== "analyze" && !/^pragma .*=/.test(codeOf(text))) {

@@ -26,7 +26,7 @@ const listing = (
   sentence: rqlite?.sentence ?? "",
   async run(session, given) {
     const [pattern] = wordsOf(given.replace(/;$/, ""));
-    if (pattern === undefined && session.ownMode === null) return rqlite?.run(session, "");
+    if (pattern === undefined && session.rqliteMode !== null) return rqlite?.run(session, "");
     const like = literal((pattern ?? "%").replaceAll("*", "%"));
     const { values } = await session.query(
       sql((column) => `${column} LIKE ${like} AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'`),
@@ -47,12 +47,21 @@ function setMode(session: Session, argument: string): void {
   session.style.table = table;
 }
 
-const headers: Command = {
+/** Returns a command that takes `on` or `off`. */
+const toggle = (sentence: string, set: (session: Session, isOn: boolean) => void): Command => ({
   argument: "[on|off]",
-  sentence: "Print the names of columns, or leave them out",
-  run({ style }, argument) {
-    if (argument !== "on" && argument !== "off") throw new CommandError("please specify on or off");
-    style.headers = argument === "on";
+  sentence,
+  run(session, argument) {
+    if (!/^(?:on|off)$/i.test(argument)) throw new CommandError("please specify on or off");
+    set(session, argument.toLowerCase() === "on");
+  },
+});
+
+/** Runs only with an argument, as in sqlite3's `.exit 1`. The script must not go on after that. */
+const leave: Command = {
+  sentence: "Leave",
+  run() {
+    throw new CommandError(".exit and .quit take no argument");
   },
 };
 
@@ -112,13 +121,20 @@ const dump = (rqlite: Command | undefined): Command => ({
 export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Readonly<Record<string, Command>> => ({
   ...rqlite,
   activity,
+  bail: toggle("Stop a script at its first error, which is the default, or go on", (session, isOn) => {
+    session.bails = isOn;
+  }),
   cancel,
   top,
   databases,
   tokens,
   guests,
   dump: dump(rqlite.dump),
-  headers,
+  exit: leave,
+  quit: leave,
+  headers: toggle("Print the names of columns, or leave them out", ({ style }, isOn) => {
+    style.headers = isOn;
+  }),
   import: importCommand,
   indexes: listing(
     rqlite.indexes,

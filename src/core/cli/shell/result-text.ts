@@ -10,18 +10,17 @@ export interface Rows {
   readonly values: readonly (readonly Json[])[];
 }
 
-/** Returns rows as text in one of rqlite's modes. `nullText` null: rqlite's. */
-export function rowsText(rows: Rows, mode: Mode, hasHeaders = true, nullText: string | null = null): string {
-  const values = nullText === null ? rows.values : rows.values.map((row) => row.map((value) => value ?? nullText));
+/** Returns rows as text in one of rqlite's modes. */
+export function rowsText(rows: Rows, mode: Mode, hasHeaders = true): string {
   switch (mode) {
     case "column":
-      return boxText({ ...rows, values }, hasHeaders);
+      return boxText(rows, hasHeaders);
     case "csv":
-      return csvText({ ...rows, values }, hasHeaders);
+      return csvText(rows);
     case "json":
       return jsonText(rows);
     case "line":
-      return linesText({ ...rows, values });
+      return linesText(rows);
   }
 }
 
@@ -68,12 +67,10 @@ export function displayWidth(text: string): number {
   return width;
 }
 
-function csvText({ columns, values }: Rows, hasHeaders: boolean): string {
+function csvText({ columns, values }: Rows): string {
   const field = (text: string): string => (/[",\r\n]|^ /.test(text) ? quotedField(text) : text);
   const line = (row: readonly string[]): string => `${row.map(field).join(",")}\n`;
-  return [...(hasHeaders ? [columns] : []), ...values.map((row) => row.map((value) => goText(value, "NULL")))]
-    .map(line)
-    .join("");
+  return [columns, ...values.map((row) => row.map((value) => goText(value, "NULL")))].map(line).join("");
 }
 
 function linesText({ columns, values }: Rows): string {

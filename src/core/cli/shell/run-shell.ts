@@ -1,10 +1,12 @@
-import { build, homeOf, messageOf } from "../../base/mod.ts";
+import { build, homeOf } from "../../base/mod.ts";
 import { type ClientTls, FileError, type RuntimePorts } from "../../ports/mod.ts";
 import { readTls, readToken } from "../connection/mod.ts";
 import { ApiClient, NoResponseError } from "./api-client.ts";
-import { runLine } from "./commands.ts";
+import { runFile, runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
 import { useDatabase } from "./database-commands.ts";
+import { mayBeginDump } from "./dump-statements.ts";
+import { scriptDecoder } from "./script-file.ts";
 import { CommandError, Session } from "./session.ts";
 import { readShellOptions, type ShellSettings, type ShellWork, shellHelp } from "./shell-options.ts";
 import { StatementInput } from "./statement-input.ts";
@@ -13,7 +15,7 @@ import { isExit, withLineFeeds } from "./statement-lines.ts";
 const historyName = ".rqlite_history";
 const red = (text: string): string => `\u001b[31m${text}\u001b[0m`;
 
-/** Runs the shell to its end. As in rqlite the exit code is 0, unless errors are to end the shell. */
+/** Runs the shell to its end. A script exits with 1 if anything has failed, except under the name `rqlite`. */
 export async function runShell(ports: RuntimePorts, args: readonly string[]): Promise<0 | 1> {
   const { process: system, files } = ports;
   const isRqlite = system.program === "rqlite";
@@ -43,7 +45,8 @@ export async function runShell(ports: RuntimePorts, args: readonly string[]): Pr
     return await converse(ports, settings, work, readTls(files, settings));
   } catch (error) {
     if (!(error instanceof FileError || error instanceof NoResponseError || error instanceof CommandError)) throw error;
-    const isLoud = work.bails || error instanceof CommandError;
+    const isLoud =
+      !isRqlite || error instanceof CommandError || (error instanceof FileError && error.code === "EILSEQ");
     if (isLoud) system.writeError(`ERR! ${error.message}\n`);
     else system.writeOut(`ERR! ${error.message}\n`);
     return isLoud ? 1 : 0;
@@ -69,6 +72,7 @@ async function converse(
     lines: work.lines.length > 0 ? work.lines : null,
     historyFile: keepsHistory ? `${home}/${historyName}` : null,
     complete: async (line) => (await completion?.suggest(line)) ?? { word: "", words: [] },
+    decode: scriptDecoder(),
     withLineFeeds,
     interrupted() {
       input?.discard();
@@ -77,19 +81,19 @@ async function converse(
   });
   const isColoured = terminal.isOutputTerminal && (system.env("NO_COLOR") ?? "") === "";
   const isPerson = !isRqlite && terminal.isTyped;
-  input = new StatementInput(ports.timers, terminal, isPerson);
+  const isScript = !isRqlite && (!terminal.isTyped || work.bails);
+  input = new StatementInput(ports.timers, terminal, isRqlite);
   let hasReader = true;
   const session = new Session(client, files, {
     os: system.os,
     outputs,
     isRqlite,
-    bails: work.bails,
-    exports: !isRqlite && (work.mode !== null || work.lines.length > 0 || terminal.isInteractive),
+    clock,
     errorLabel: isColoured ? red("ERR!") : "ERR!",
     print: (text) => {
       hasReader = system.writeOut(text);
     },
-    printAside: work.bails ? (text) => system.writeError(text) : null,
+    printAside: isScript ? (text) => system.writeError(text) : null,
     window: () => (terminal.isInteractive ? terminal.window() : null),
     async confirms(question) {
       if (!isPerson) return true;
@@ -99,19 +103,12 @@ async function converse(
       return answer.type === "line" && /^y(?:es)?$/i.test(answer.text.trim());
     },
   });
-  // Scripts on the input keep rqlite's mode.
-  if (!isRqlite)
-    session.settings.mode =
-      work.mode ??
-      (terminal.isInteractive || (work.lines.length > 0 && terminal.isOutputTerminal)
-        ? "box"
-        : work.lines.length > 0
-          ? "list"
-          : "column");
+  if (!isRqlite) session.settings.mode = work.mode ?? (terminal.isOutputTerminal ? "box" : "list");
   session.style.headers = work.headers;
   session.style.separator = work.separator;
   if (work.mode === "csv") session.csvSeparator = work.separator ?? ",";
   completion = new Completion(session);
+  const { script } = session;
   const isGreeting = isRqlite || terminal.isInteractive;
   // rqlite prints prompts into pipes, too, but not for a script whose output is a terminal.
   const printsPrompts = isRqlite && !terminal.isInteractive && !terminal.isOutputTerminal;
@@ -130,22 +127,32 @@ async function converse(
       session.say('Enter ".help" for usage hints.');
       session.say(`Connected to ${client.urlOf("").replace(/\/$/, "")} running version ${version}`);
     }
-    while (hasReader && !session.hasBailed) {
-      const place = client.database === null ? client.host : `${client.host}/${client.database}`;
-      const prompt = `${place}${session.script.isInTransaction ? "*" : ""}> `;
+    const hasLines = work.lines.length === 0 && !terminal.isTyped;
+    while (hasReader && !(isScript && session.hasBailed)) {
+      // An error ends only the line that a person has typed, with the file that it reads.
+      session.hasBailed = false;
+      const address = client.database === null ? client.host : `${client.host}/${client.database}`;
+      const prompt = `${address}${script.isInTransaction ? "*" : ""}> `;
       if (printsPrompts && !system.writeOut(prompt)) break;
-      const next = await input.read(prompt).catch((error: unknown) => void session.failResult(messageOf(error)));
-      if (next === undefined) return 1;
+      const next = await input.read(prompt);
+      session.place = hasLines && next.type === "text" ? `line ${next.line}` : null;
       if (next.type === "unfinished") session.failResult("the last statement has no semicolon: it was not run");
       if (next.type !== "text" || isExit(next.text)) break;
-      if (next.text === "") continue;
-      await runLine(session, next.text);
+      if (hasLines && isScript && !script.isInTransaction && mayBeginDump(next.text)) {
+        await script.flush();
+        if (!session.hasBailed) await runFile(session, [next, ...(await input.readRest())], null);
+      } else await runLine(session, next.text);
+      // The writer may be waiting for the answer.
+      if (!isScript || terminal.nextLine === null) await script.flush();
       completion.reset();
     }
-    session.script.abandon();
+    await script.flush();
+    script.abandon();
     if (isGreeting) session.say("bye~");
-    return session.hasBailed ? 1 : 0;
+    return isScript && session.hasFailed ? 1 : 0;
   } finally {
+    // The writes before a line that can't be decoded.
+    await script.flush();
     session.close();
     terminal.close();
   }

@@ -1,13 +1,16 @@
 import { protocolTexts } from "../../base/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
 import { codeOf, isOn, nameOf, readStatement, tokensOf } from "../../sql/words/mod.ts";
 import { CarriedRowId } from "./carried-row-id.ts";
 import { definesOwnTable, insertsStatistics, isWrittenByTool, needsLoad } from "./dump-statements.ts";
 import { statementsOf } from "./statement-text.ts";
 import type { Json } from "./verbatim-json.ts";
 
-/** Limits for the writes of one request, outside of transactions. */
-const writesMax = 1000;
-const writesLengthMax = 1024 * 1024;
+/** Limits for a batch, which is a request with several writes outside of a transaction. */
+const batchWritesMax = 1000;
+const batchLengthMax = 1024 * 1024;
+/** The writes of a batch share the time limits of one request, so it only gets as many as should take this long. */
+const batchMs = 500;
 
 const commit = /^(?:commit|end)\b/;
 const rollback = /^rollback\b(?!.* to )/;
@@ -43,7 +46,9 @@ export interface RunOptions {
 interface ScriptRunner {
   readonly client: { readonly database: string | null };
   readonly hasBailed: boolean;
-  readonly environment: { readonly bails: boolean };
+  readonly bails: boolean;
+  place: string | null;
+  readonly environment: { readonly clock: Clock };
   readonly settings: { readonly forcewrites: boolean };
   run(endpoint: "request" | "execute" | "load", sql: readonly string[], options?: RunOptions): Promise<readonly Json[]>;
   tryLoad(sql: readonly string[]): Promise<readonly Json[] | null>;
@@ -56,11 +61,18 @@ interface ScriptRunner {
 /** Sends texts in one request, and returns a result for each. */
 type Ask = (texts: readonly string[]) => Promise<readonly Json[]>;
 
+/** SQL that waits to be sent, and where it stands in its script. */
+interface Pending {
+  readonly text: string;
+  readonly place: string | null;
+}
+
 /** A transaction whose end has not come yet. */
 interface Transaction {
   readonly statements: string[];
   /** Name of the savepoint that has begun it; null after BEGIN. */
   readonly savepoint: string | null;
+  readonly place: string | null;
 }
 
 /**
@@ -72,8 +84,11 @@ export class Script {
   #settings: ReadonlyMap<string, string> = new Map();
   #transaction: Transaction | null = null;
   /** Writes that wait for `flush`. */
-  #writes: string[] = [];
+  #writes: Pending[] = [];
   #writesLength = 0;
+  #batchSize = 1;
+  /** The first words of the writes so far. The pace of these says nothing about another kind, such as `CREATE INDEX`. */
+  readonly #kinds = new Set<string>();
   /** By the names of the databases. */
   readonly #rowIds = new Map<string, CarriedRowId>();
 
@@ -85,27 +100,36 @@ export class Script {
     return this.#transaction !== null;
   }
 
-  /** The statements that begin each request. */
-  get settings(): readonly string[] {
-    return [...this.#settings.values()];
-  }
-
   /** Takes a text of one or more statements. Writes may wait for `flush`, and a transaction waits for its end. */
   async add(sql: string): Promise<void> {
     const statements = statementsOf(sql).map((text) => ({ text, code: codeOf(text) }));
-    const isWriting =
-      statements.length > 1 && statements.every(({ code }) => write.test(code) && !queryLike.test(code));
-    // As in rqlite, such a text has one result and ends at its first error.
-    if (isWriting && this.#transaction === null) await this.#addWrite(sql);
-    else for (const { text, code } of statements) if (!this.#session.hasBailed) await this.#addStatement(text, code);
+    const [first] = statements;
+    const isWriting = statements.every(
+      ({ text, code }) => write.test(code) && !queryLike.test(code) && !definesOwnTable(text, code),
+    );
+    // As in rqlite, a text of several writes has one result and ends at its first error.
+    if (first !== undefined && isWriting && this.#transaction === null)
+      await this.#addWrite(statements.length > 1 ? sql : first.text, first.code);
+    else for (const { text, code } of statements) await this.#addStatement(text, code);
   }
 
   /** Sends the writes that wait. */
   async flush(): Promise<void> {
     const writes = this.#writes;
+    if (writes.length === 0) return;
     this.#writes = [];
     this.#writesLength = 0;
-    if (writes.length > 0) await this.#run(writes);
+    const { clock } = this.#session.environment;
+    const startMs = clock.monotonicMs();
+    await (writes.length > 1 && this.#session.bails ? this.#runUntilError(writes) : this.#run(writes));
+    this.#batchSize = Math.min(batchWritesMax, Math.ceil((writes.length * batchMs) / (clock.monotonicMs() - startMs)));
+  }
+
+  /** Sends a dump as one load. Returns false if the node has refused that. */
+  async load(texts: readonly string[]): Promise<boolean> {
+    const results = await this.#session.tryLoad([...this.#settings.values(), ...texts]);
+    for (const result of results ?? []) this.#session.printResult(result, "");
+    return results !== null;
   }
 
   /** Lets `work` add the statements of a file. Its settings end with it. */
@@ -121,11 +145,14 @@ export class Script {
   /** Forgets a transaction without an end, and says so. */
   abandon(): void {
     if (this.#transaction === null) return;
+    this.#session.place = this.#transaction.place;
     this.#transaction = null;
     this.#session.failResult("the transaction has no COMMIT: nothing of it was run");
   }
 
   async #addStatement(text: string, code: string): Promise<void> {
+    await this.flush();
+    if (this.#session.hasBailed) return;
     const transaction = this.#transaction;
     if (transaction !== null) {
       transaction.statements.push(text);
@@ -135,29 +162,37 @@ export class Script {
       await this.#runTransaction(transaction, isEnd);
       return;
     }
-    if (write.test(code) && !definesOwnTable(text, code)) return this.#addWrite(text);
-    await this.flush();
+    const { place } = this.#session;
     const name = settingOf(text)?.name;
-    if (/^begin\b/.test(code)) this.#transaction = { statements: [text], savepoint: null };
-    else if (code.startsWith("savepoint ")) this.#transaction = { statements: [text], savepoint: savepointOf(text) };
+    if (/^(?:begin|savepoint)\b/.test(code))
+      this.#transaction = {
+        statements: [text],
+        savepoint: code.startsWith("savepoint") ? savepointOf(text) : null,
+        place: place && `${place}, or later in its transaction`,
+      };
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({}, text);
-    } else if (definesOwnTable(text, code)) await this.#runText([text], [text], true);
-    else if ((await this.#run([text])) && /^attach\b/.test(code))
+    } else if (definesOwnTable(text, code)) await this.#runText([text], [text], true, place);
+    else if ((await this.#run([{ text, place }])) && /^attach\b/.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
 
-  async #addWrite(sql: string): Promise<void> {
-    this.#writes.push(sql);
-    this.#writesLength += sql.length;
-    // A node runs the rest of a list after an error.
-    if (this.#session.environment.bails || this.#writes.length >= writesMax || this.#writesLength >= writesLengthMax)
+  async #addWrite(text: string, code: string): Promise<void> {
+    const kind = code.split(" ", 3).join(" ");
+    if (!this.#kinds.has(kind)) {
       await this.flush();
+      this.#kinds.add(kind);
+      this.#batchSize = 1;
+    }
+    if (this.#session.hasBailed) return;
+    this.#writes.push({ text, place: this.#session.place });
+    this.#writesLength += text.length;
+    if (this.#writes.length >= this.#batchSize || this.#writesLength >= batchLengthMax) await this.flush();
   }
 
   /** Runs a transaction, which its first error undoes. */
-  async #runTransaction({ statements, savepoint }: Transaction, isCommitted: boolean): Promise<void> {
+  async #runTransaction({ statements, savepoint, place }: Transaction, isCommitted: boolean): Promise<void> {
     const codes = statements.map(codeOf);
     const dumped = statements.filter((text, at) => needsLoad(text, codes[at] ?? ""));
     const areForeignKeysOff = settingOf(this.#settings.get("foreign_keys") ?? "")?.isOn === false;
@@ -168,29 +203,50 @@ export class Script {
     const listed =
       savepoint !== null && codes.some((code) => /^rollback\b/.test(code)) ? statements : statements.slice(1, -1);
     const isDone = isList
-      ? await this.#run(listed, { isTransaction: true })
-      : await this.#runText(statements, dumped, isDump);
+      ? await this.#run(
+          listed.map((text) => ({ text, place })),
+          { isTransaction: true },
+        )
+      : await this.#runText(statements, dumped, isDump, place);
     if (isDone === false || (isDone === true && !isCommitted)) this.#session.note("The transaction was rolled back.");
   }
 
   /** Sends statements as a list, and prints each result. Returns the same as `#print`. */
-  #run(statements: readonly string[], options: RunOptions = {}): Promise<boolean | null> {
+  #run(statements: readonly Pending[], options: RunOptions = {}): Promise<boolean | null> {
     const session = this.#session;
     // In a request with nothing but PRAGMAs, the shell's `foreign_keys` would last for other clients too.
-    const needsFiller = this.#settings.has("foreign_keys") && /^pragma\b/.test(codeOf(statements[0] ?? ""));
-    const settings = needsFiller ? [...this.settings, "SELECT 1"] : this.settings;
+    const needsFiller = this.#settings.has("foreign_keys") && /^pragma\b/.test(codeOf(statements[0]?.text ?? ""));
+    const settings = [...this.#settings.values(), ...(needsFiller ? ["SELECT 1"] : [])];
     const endpoint = session.settings.forcewrites ? "execute" : "request";
     return this.#print(statements, async (sent) =>
       (await session.run(endpoint, [...settings, ...sent], options)).slice(settings.length),
     );
   }
 
+  /**
+   * Sends writes as a list that ends at its first error, although each commits by itself. A node stops only in a request with
+   * `transaction`, so the list ends that transaction at once, and finally begins an empty one for the node to commit.
+   */
+  #runUntilError(writes: readonly Pending[]): Promise<boolean | null> {
+    const opening = ["COMMIT", ...this.#settings.values()];
+    return this.#print(writes, async (sent) => {
+      const results = await this.#session.run("execute", [...opening, ...sent, "BEGIN"], { isTransaction: true });
+      // An error in the opening is the last result, and counts for the first write.
+      return results.slice(Math.min(opening.length, results.length - 1), opening.length + sent.length);
+    });
+  }
+
   /** Sends statements as one text, which ends at its first error. It is a load if some of them are `dumped`. Returns the same as `#print`. */
-  #runText(statements: readonly string[], dumped: readonly string[], isDump: boolean): Promise<boolean | null> {
+  #runText(
+    statements: readonly string[],
+    dumped: readonly string[],
+    isDump: boolean,
+    place: string | null,
+  ): Promise<boolean | null> {
     const session = this.#session;
     // A statement may end with a comment.
-    const text = [...this.settings, ...statements].join("\n;");
-    return this.#print([text], async (sent) => {
+    const text = [...this.#settings.values(), ...statements].join("\n;");
+    return this.#print([{ text, place }], async (sent) => {
       if (!dumped.every(insertsStatistics)) return session.run("load", sent);
       const loaded = dumped.length > 0 ? await session.tryLoad(sent) : null;
       return loaded ?? session.run("execute", sent, { isDump });
@@ -210,14 +266,22 @@ export class Script {
   }
 
   /** Returns whether all statements have worked, or null if the request has failed as a whole. */
-  async #print(texts: readonly string[], ask: Ask): Promise<boolean | null> {
+  async #print(statements: readonly Pending[], ask: Ask): Promise<boolean | null> {
+    const session = this.#session;
+    const { place } = session;
+    const texts = statements.map(({ text }) => text);
     try {
-      return (await this.#askWithRowId(texts, ask))
-        .map((result, at) => this.#session.printResult(result, texts[at] ?? ""))
-        .every(Boolean);
+      const outcomes = (await this.#askWithRowId(texts, ask)).map((result, at) => {
+        session.place = statements[at]?.place ?? null;
+        return session.printResult(result, texts[at] ?? "");
+      });
+      return outcomes.every(Boolean);
     } catch (error) {
-      this.#session.sayError(error);
+      session.place = [...new Set([statements[0]?.place, statements.at(-1)?.place])].join(" to ") || null;
+      session.sayError(error);
       return null;
+    } finally {
+      session.place = place;
     }
   }
 }

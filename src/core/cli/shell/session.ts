@@ -1,5 +1,6 @@
 import { explainedText } from "../../client/protocol/mod.ts";
 import {
+  type Clock,
   type Files,
   type HttpClientResponse,
   type Output,
@@ -14,7 +15,7 @@ import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
 import { type RunOptions, Script } from "./script.ts";
 import { openInput, openOutput, saveText } from "./shell-files.ts";
 import { changesRows, isWrite, statementsOf } from "./statement-text.ts";
-import { exactValue, type OutputStyle, type OwnMode, ownModes, tableText } from "./table-text.ts";
+import { type AnyMode, exactValue, type OutputStyle, tableText } from "./table-text.ts";
 import { isList, isNumber, isObject, type Json, parseVerbatim, textOf } from "./verbatim-json.ts";
 
 /** Answers are kept in memory while they are printed. */
@@ -34,12 +35,9 @@ interface ShellEnvironment {
   /** As in the `Process` port. */
   readonly os: string;
   readonly outputs: Outputs;
-  /** Whether it has only rqlite's commands. */
+  /** Whether it has only rqlite's commands and formats. */
   readonly isRqlite: boolean;
-  /** Whether the first error ends it. */
-  readonly bails: boolean;
-  /** Whether `csv` and `json` have the form of exported files. Scripts without new options keep rqlite's. */
-  readonly exports: boolean;
+  readonly clock: Clock;
   /** Text in front of errors of commands. */
   readonly errorLabel: string;
   print(text: string): void;
@@ -58,7 +56,7 @@ interface SessionSettings {
   /** Null until the user sets a level. */
   consistency: Level | null;
   forcewrites: boolean;
-  mode: Mode | OwnMode;
+  mode: AnyMode;
   timer: boolean;
 }
 
@@ -109,7 +107,13 @@ export class Session {
   #output: Output | null = null;
   /** The file for the next result only. */
   #once: Output | null = null;
-  #hasFailed = false;
+  /** Where the current statement stands, such as `line 3`, for its errors. Null if it is typed or an argument. */
+  place: string | null = null;
+  /** Whether an error stops the script. */
+  bails: boolean;
+  /** Whether an error has stopped it. */
+  hasBailed = false;
+  hasFailed = false;
   /** Whether `/db/request` has refused the user, as it does anyone who lacks `query` or `execute`. */
   #hasOnePermission = false;
 
@@ -117,16 +121,12 @@ export class Session {
     this.client = client;
     this.files = files;
     this.environment = environment;
+    this.bails = !environment.isRqlite;
   }
 
-  /** Whether an error has ended this shell's work. */
-  get hasBailed(): boolean {
-    return this.#hasFailed && this.environment.bails;
-  }
-
-  /** The mode, unless it is one of rqlite's. */
-  get ownMode(): OwnMode | null {
-    return ownModes.find((mode) => mode === this.settings.mode) ?? null;
+  /** The mode, if it is one of rqlite's. */
+  get rqliteMode(): Mode | null {
+    return modes.find((mode) => mode === this.settings.mode) ?? null;
   }
 
   /** Whether the next result goes to stdout. */
@@ -146,8 +146,14 @@ export class Session {
 
   /** Prints a line about a failure. */
   fail(text: string): void {
-    this.#hasFailed = true;
-    this.note(text);
+    this.note(this.#failure(text));
+  }
+
+  /** Records a failure, and returns its message with its place. */
+  #failure(text: string): string {
+    this.hasFailed = true;
+    this.hasBailed ||= this.bails;
+    return this.place === null || this.environment.isRqlite ? text : `${text} (${this.place})`;
   }
 
   /** Prints the error of a command or of a whole request. */
@@ -157,8 +163,7 @@ export class Session {
 
   /** Prints the error of a statement. */
   failResult(message: string): void {
-    this.#hasFailed = true;
-    this.#report(`Error: ${message}`);
+    this.#report(this.#failure(`Error: ${message}`));
   }
 
   /** Prints a line about a statement. As in rqlite it goes with the results, but not into the file of `.once`. */
@@ -184,29 +189,19 @@ export class Session {
 
   /** Prints rows in the current mode. */
   printRows(rows: Rows): void {
-    const { style, ownMode } = this;
-    const mode = modes.find((name) => name === this.settings.mode);
-    const hasHeaders = style.headers !== false;
-    if (ownMode !== null) this.result(tableText(rows, ownMode, style, this.#window?.columns ?? null));
-    else if (this.#isExport) this.result(this.#exportText(rows, hasHeaders));
-    else if (mode !== undefined) this.result(rowsText(rows, mode, hasHeaders, style.nullText));
-  }
-
-  /** Whether the next result has the form of an exported file. */
-  get #isExport(): boolean {
     const { mode } = this.settings;
-    return (
-      (mode === "csv" || mode === "json") && (this.#once !== null || this.environment.exports || this.style.isLossless)
-    );
+    if (this.environment.isRqlite) this.result(rowsText(rows, this.rqliteMode ?? "column"));
+    else if (mode === "csv" || mode === "json") this.result(this.#exportText(rows));
+    else this.result(tableText(rows, mode, this.style, this.#window?.columns ?? null));
   }
 
-  #exportText({ columns, values }: Rows, hasHeaders: boolean): string {
+  #exportText({ columns, values }: Rows): string {
     const rows = values.map((row) => row.map(exactValue));
     if (this.settings.mode === "json") return jsonParts(columns, rows).join("");
     const { isLossless } = this.style;
     const nullText = isLossless ? null : this.style.nullText;
     const format = { isLossless, separator: this.csvSeparator };
-    const lines = [...(hasHeaders ? [columns] : []), ...rows].map((row) =>
+    const lines = [...(this.style.headers === false ? [] : [columns]), ...rows].map((row) =>
       csvLine(
         row.map((own) => own ?? nullText),
         format,
@@ -256,7 +251,7 @@ export class Session {
       ...(isTransaction ? ["transaction"] : []),
       ...(isDump || this.environment.isRqlite ? [] : ["strict"]),
       ...(this.settings.timer ? ["timings"] : []),
-      ...(this.ownMode !== null || this.#isExport ? ["exact"] : []),
+      ...(this.environment.isRqlite ? [] : ["exact"]),
       ...(rowsMax === undefined ? [] : [`rows_max=${rowsMax}`]),
     ]);
     const isLoad = endpoint === "load";
@@ -308,8 +303,8 @@ export class Session {
     }
     const seconds = isObject(result) && isNumber(result.time ?? null) ? secondsOf(result.time ?? null) : null;
     const rows = rowsOf(result);
-    // rqlite's shell prints a count for every statement, and scripts that get its output rely on that.
-    const hasCount = (this.ownMode === null && !this.environment.exports) || statementsOf(sql).some(changesRows);
+    // rqlite's shell prints a count for every statement.
+    const hasCount = this.environment.isRqlite || statementsOf(sql).some(changesRows);
     if (rows !== null || !hasCount) {
       if (rows !== null) this.printRows(rows);
       if (isObject(result) && result.more === true)

@@ -3,7 +3,7 @@ import type { ListedOption } from "../../config/mod.ts";
 import type { TransferTimeout } from "../../ports/mod.ts";
 import { connectionOptions, readNodeUrls, type TlsSettings } from "../connection/mod.ts";
 import { looksLikeAddress, looksLikeInput, looksLikePath } from "./argument-kinds.ts";
-import { allModes } from "./table-text.ts";
+import { type AnyMode, allModes } from "./table-text.ts";
 
 /** Option of the shell. The names, defaults and ways to write them are rqlite's. */
 interface ShellOption {
@@ -86,7 +86,7 @@ const options = {
   bail: {
     short: "b",
     initial: null,
-    sentence: "End at the first error, with the exit code 1. SQL on the command line always does.",
+    sentence: "End at the first error even if the input is typed. Scripts always do.",
   },
   database: shared("db", "d", " Beside --client-key, -d stands for --client-cert unless that is given."),
 } as const satisfies Readonly<Record<string, ShellOption>>;
@@ -103,7 +103,7 @@ type Table = typeof table;
 export interface ShellWork {
   /** Statements and commands that run in place of the input. */
   readonly lines: readonly string[];
-  readonly mode: (typeof allModes)[number] | null;
+  readonly mode: AnyMode | null;
   readonly headers: boolean | null;
   readonly separator: string | null;
   readonly bails: boolean;
@@ -238,7 +238,7 @@ function workOf(sorted: Arguments): Outcome<ShellWork> {
   const separator = given.get("separator")?.replace(/^\\t$/, "\t") ?? null;
   if (mode === "csv" && separator !== null && !/^[^\w"'.+\-\r\n]$/.test(separator))
     return failed("ERR! the separator of CSV must be one character such as ; or |");
-  return done({ lines, mode, headers, separator, bails: isOn(sorted, "bail") || lines.length > 0, database });
+  return done({ lines, mode, headers, separator, bails: isOn(sorted, "bail"), database });
 }
 
 function settingsOf(sorted: Arguments, hostVariable: string | undefined): Outcome<ShellSettings> {

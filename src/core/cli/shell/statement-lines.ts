@@ -18,7 +18,7 @@ import { beginsStatement, SyntaxReader } from "./syntax-reader.ts";
 export const isExit = (text: string): boolean => /^\.?(?:quit|exit)$/i.test(text);
 
 /** Returns whether the text has the form of a dot command. */
-export const isCommand = (text: string): boolean => /^\.[a-z]/i.test(text);
+const isCommand = (text: string): boolean => /^\.[a-z]/i.test(text);
 
 /** `sqlite3` takes a line with only `GO` or a slash for a semicolon. */
 const isTerminator = (text: string): boolean =>
@@ -27,8 +27,8 @@ const isTerminator = (text: string): boolean =>
 /** Returns whether a line is for the shell itself if it stands between statements. */
 const isShellLine = (text: string): boolean => isCommand(text) || isExit(text) || isTerminator(text);
 
-/** Between statements, `sqlite3` also allows comments that begin with `#`. */
-const isIgnored = (text: string): boolean => /^#[^\n]*$/.test(text) || isTerminator(text);
+/** Between statements, `sqlite3` also allows comments that begin with `#`, and Adminer puts triggers between `DELIMITER` lines. */
+const isIgnored = (text: string): boolean => /^(?:#[^\n]*|delimiter\s+;;?)$/i.test(text) || isTerminator(text);
 
 /** Returns the characters that open a comment, a string or a quoted name. */
 function openerOf({ type, text }: Token): string {
@@ -193,15 +193,21 @@ export function withLineFeeds(text: string): string {
   return result + lines.slice(result.length) + text.slice(lines.length);
 }
 
+/** A statement or a command, without the space around it, and the number of its first line. */
+export interface Entry {
+  readonly text: string;
+  readonly line: number;
+}
+
 /** Yields the statements and commands of a whole script. */
-export function* splitScript(script: string): Generator<string, undefined> {
+export function* splitScript(script: string): Generator<Entry, undefined> {
   const lines = script.split(/\r?\n/);
   let style: ScriptStyle = "unknown";
   for (let first = 0; first < lines.length;) {
     const statement: StatementLines = new StatementLines(style);
     for (let at = first; at < lines.length && statement.progress !== "ended"; at++) statement.take(lines[at] ?? "");
+    yield { text: statement.text, line: first + 1 };
     first += statement.lines.length;
     style = statement.style;
-    yield statement.text;
   }
 }

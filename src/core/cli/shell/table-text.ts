@@ -1,10 +1,11 @@
-/** Results in the modes that only `quolite sql` has. They get values as they are stored. */
+/** Results of `quolite sql`, which gets values as they are stored. */
 import { literal, quoted, textOf, type Value } from "../../tabular/writing/mod.ts";
-import { displayWidth, modes, type Rows, visible } from "./result-text.ts";
+import { displayWidth, modes, type Rows, rowsText, visible } from "./result-text.ts";
 import { goText, isNumber, isObject, type Json } from "./verbatim-json.ts";
 
-export const ownModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote"] as const;
-export type OwnMode = (typeof ownModes)[number];
+const ownModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote"] as const;
+export const allModes = [...ownModes, ...modes] as const;
+export type AnyMode = (typeof allModes)[number];
 
 /** Settings for results that rqlite's shell lacks. Null: as the mode has it. */
 export interface OutputStyle {
@@ -28,6 +29,9 @@ export function exactValue(json: Json): Value {
   if (typeof json.blob === "string") return { blob: json.blob };
   return { integer: goText(json.integer ?? json.real ?? null) };
 }
+
+const cellTexts = ({ values }: Rows, nullText: string): readonly (readonly string[])[] =>
+  values.map((row) => row.map((value) => (value === null ? nullText : textOf(exactValue(value)))));
 
 /** Left, middle and right of the top, of the line under the head, and of the bottom; then the two strokes. */
 const frames = {
@@ -66,17 +70,11 @@ function narrowed(wanted: readonly number[], windowWidth: number): readonly numb
   return capped(cap, count);
 }
 
-function framedText(
-  { columns, values }: Rows,
-  mode: keyof typeof frames,
-  style: OutputStyle,
-  windowWidth: number | null,
-): string {
+function framedText(rows: Rows, mode: keyof typeof frames, style: OutputStyle, windowWidth: number | null): string {
+  const { columns, values } = rows;
   const shown = (text: string): string => (mode === "markdown" ? visible(text).replaceAll("|", "\\|") : visible(text));
   const head = style.headers === false && mode !== "markdown" ? [] : [columns.map(shown)];
-  const body = values.map((row) =>
-    row.map((value) => shown(value === null ? (style.nullText ?? "NULL") : textOf(exactValue(value)))),
-  );
+  const body = cellTexts(rows, style.nullText ?? "NULL").map((row) => row.map(shown));
   const lines = [...head, ...body];
   const wanted = columns.map(
     (_, at) =>
@@ -101,13 +99,21 @@ function framedText(
 }
 
 /** Returns rows as text. `windowWidth` is the width to which a box or table is cut, or null. */
-export function tableText(rows: Rows, mode: OwnMode, style: OutputStyle, windowWidth: number | null): string {
+export function tableText(
+  rows: Rows,
+  mode: Exclude<AnyMode, "csv" | "json">,
+  style: OutputStyle,
+  windowWidth: number | null,
+): string {
   const { columns, values } = rows;
   switch (mode) {
     case "box":
     case "table":
     case "markdown":
       return framedText(rows, mode, style, windowWidth);
+    case "column":
+    case "line":
+      return rowsText({ columns, values: cellTexts(rows, style.nullText ?? "NULL") }, mode, style.headers !== false);
     case "insert": {
       const names = style.headers === true ? `(${columns.map(quoted).join()})` : "";
       const start = `INSERT INTO ${quoted(style.table)}${names} VALUES`;
@@ -120,13 +126,9 @@ export function tableText(rows: Rows, mode: OwnMode, style: OutputStyle, windowW
     }
     case "list":
     case "tabs": {
-      const texts = values.map((row) =>
-        row.map((value) => (value === null ? (style.nullText ?? "") : textOf(exactValue(value)))),
-      );
+      const texts = cellTexts(rows, style.nullText ?? "");
       const separator = mode === "tabs" ? "\t" : (style.separator ?? "|");
       return [...(style.headers === true ? [columns] : []), ...texts].map((row) => `${row.join(separator)}\n`).join("");
     }
   }
 }
-
-export const allModes = [...ownModes, ...modes] as const;

@@ -29,9 +29,17 @@ interface Start {
   readonly program?: Program;
   /** Makes the shell interactive, in a terminal of this size. */
   readonly size?: ReturnType<Terminal["window"]>;
+  readonly monotonicMs?: () => number;
 }
 
-async function run(args: readonly string[], { input = [], program = "quolite", size = null, node = db }: Start = {}) {
+async function run(args: readonly string[], start: Start = {}) {
+  const {
+    input = [],
+    program = "quolite",
+    size = null,
+    node = db,
+    monotonicMs = () => ports.clock.monotonicMs(),
+  } = start;
   let [out, error] = ["", ""];
   const process = {
     ...ports.process,
@@ -65,7 +73,13 @@ async function run(args: readonly string[], { input = [], program = "quolite", s
     };
   };
   const code = await runShell(
-    { ...ports, process, openTerminal, httpClient: { ...ports.httpClient, ...clientOf(node) } },
+    {
+      ...ports,
+      process,
+      openTerminal,
+      clock: { ...ports.clock, monotonicMs },
+      httpClient: { ...ports.httpClient, ...clientOf(node) },
+    },
     args,
   );
   return { code, out, error };
@@ -96,23 +110,131 @@ test.each([
   expect(await run([...args, pets])).toEqual({ code: 0, out: text, error: "" });
 });
 
-test("the shell stops at the first error in arguments or with --bail, but continues in a piped script", async () => {
+test("a script stops at its first error like arguments, and names the line", async () => {
   const lines = ["INSERT INTO log VALUES(1) RETURNING *", "SELECT no", "INSERT INTO log VALUES(2)"];
-  const error = "Error: no such column: no\n";
-  expect(await run(lines)).toEqual({ code: 1, out: "1\n", error });
-  expect(await run(["--bail", "-list"], { input: lines })).toEqual({ code: 1, out: "1\n", error });
-  expect(await run([], { input: lines })).toEqual({
-    code: 0,
-    out: `+---+\n| a |\n+---+\n| 1 |\n+---+\n${error}1 row affected\n`,
-    error: "",
-  });
-  expect(await printed("SELECT group_concat(a) FROM log")).toBe("1,1,1,2\n");
+  const error = "Error: no such column: no";
+  expect(await run(lines)).toEqual({ code: 1, out: "1\n", error: `${error}\n` });
+  for (const args of [[], ["--bail"]])
+    expect(await run(args, { input: lines })).toEqual({ code: 1, out: "1\n", error: `${error} (line 2)\n` });
+  expect(await printed("SELECT group_concat(a) FROM log")).toBe("1,1,1\n");
   expect(await run(["app.db"])).toMatchObject({ code: 1, error: expect.stringContaining("'.restore app.db'") });
 });
 
-test("the shell prints rqlite's CSV format for a piped script without command-line options", async () => {
-  const { out } = await run([], { input: [".mode csv", pets] });
-  expect(out).toBe("id,name,x\n1,Rex | it's,2\n20,=日本,NULL\n");
+test("after .bail off a script goes on, and still exits with 1", async () => {
+  const input = [".bail off", "SELECT no;", ".nothing", "SELECT 1;", ".bail on", "SELECT 2;", "SELEC;", "SELECT 3;"];
+  const { code, out, error } = await run([], { input });
+  expect([code, out, error.match(/line \d/g)]).toEqual([1, "1\n2\n", ["line 2", "line 3", "line 7"]]);
+  expect(await run([], { input: input.slice(0, 4) })).toMatchObject({ code: 1, out: "1\n" });
+});
+
+test.each([
+  [["SELECT 1;", ".backup /missing/file", "SELECT 2;"], /^ERR! .*\(line 2\)\n$/],
+  [["SELECT 1;", ".exit 1", "SELECT 2;"], /^ERR! .exit and .quit take no argument/],
+  [["SELECT 1;", "", "BEGIN;", "SELECT 2;"], /^Error: the transaction has no COMMIT.*\(line 3, /],
+  [["SELECT 1;", "BEGIN;", "SELECT no;", "COMMIT;", "SELECT 2;"], /^Error: no such column: no \(line 2, or later/],
+])("the script %j fails", async (input, error) => {
+  expect(await run([], { input })).toEqual({ code: 1, out: "1\n", error: expect.stringMatching(error) });
+});
+
+test.each(["list", "csv", "json", "column", "line"])("a script prints the mode %s as arguments do", async (mode) => {
+  const node = await emptyNode();
+  await node.exec("CREATE TABLE t(day DATE, active BOOLEAN, note); INSERT INTO t VALUES(20260131, -1, '=1+1')");
+  const lines = [`.mode ${mode}`, "CREATE TABLE IF NOT EXISTS u(a)", "DELETE FROM u", "SELECT * FROM t"];
+  const piped = await run([], { node, input: lines });
+  expect(piped).toEqual(await run(lines, { node }));
+  expect(piped.out).toMatch(/20260131.*-1/s);
+});
+
+/** Runs lines in each way that a script can reach the shell, on a node of their own. Returns each run with the node's requests. */
+async function* scriptRuns(lines: readonly string[]) {
+  const file = join(dir, "script.sql");
+  writeFileSync(file, lines.join("\n"));
+  const read = `.read '${file}'`;
+  for (const [args, start] of [
+    [[], { input: lines }],
+    [[read], {}],
+    [[], { input: [read], size: { columns: 80, rows: 24 } }],
+  ] as const) {
+    const node = await emptyNode();
+    let requestCount = 0;
+    const fetch: typeof db.fetch = (...request) => {
+      requestCount++;
+      return node.fetch(...request);
+    };
+    const { code, out, error } = await run(args, { ...start, node: { fetch } });
+    yield { node, requestCount, text: out + error, code, isTyped: "size" in start };
+  }
+}
+
+const inserts = (first: number, count: number): readonly string[] =>
+  Array.from({ length: count }, (_, at) => `INSERT INTO t VALUES(${first + at}, NULL);`);
+
+test.each([
+  ["a duplicate", "INSERT INTO t VALUES(500, NULL), (1, NULL);", 100],
+  ["FAIL, which keeps a row", "INSERT INTO t VALUES(500, NULL), (-1, NULL);", 101],
+  ["ROLLBACK", "INSERT INTO t VALUES(-2, NULL);", 100],
+  ["a deferred foreign key that a later row would satisfy", "INSERT INTO t VALUES(500, 101);", 100],
+  ["a syntax error", "INSERT INTO t VALUES(500,, 1);", 100],
+])("a batch of writes ends at %s, as if they were sent one by one", async (_, failing, count) => {
+  const lines = [
+    "CREATE TABLE t(id INTEGER PRIMARY KEY, parent REFERENCES t DEFERRABLE INITIALLY DEFERRED);",
+    "CREATE TRIGGER a BEFORE INSERT ON t WHEN new.id = -1 BEGIN SELECT RAISE(FAIL, 'no'); END;",
+    "CREATE TRIGGER b BEFORE INSERT ON t WHEN new.id = -2 BEGIN SELECT RAISE(ROLLBACK, 'no'); END;",
+    ...[...inserts(1, 100), failing, ...inserts(101, 10), "DELETE FROM t;", ".print after"],
+  ];
+  for await (const { node, requestCount, text, code, isTyped } of scriptRuns(lines)) {
+    expect(await node.query("SELECT count(*) n FROM t")).toEqual([{ n: count }]);
+    expect(text.match(/1 row affected/g)).toHaveLength(100);
+    expect(text).toMatch(/affected\nError: .*line 104\)\n(?:bye~\n)?$/);
+    expect(code).toBe(isTyped ? 0 : 1);
+    expect(requestCount).toBeLessThan(100);
+  }
+});
+
+test("a batch has the script's settings, and goes on after an error with .bail off", async () => {
+  const start = ["CREATE TABLE t(id INTEGER PRIMARY KEY, parent REFERENCES t);", "PRAGMA foreign_keys=OFF;"];
+  const orphan = [...inserts(1, 9), "INSERT INTO t VALUES(10, 99);"];
+  for await (const { node } of scriptRuns([...start, ...orphan, ".bail off", ...inserts(6, 10)]))
+    expect(await node.query("SELECT count(*) n, max(parent) parent FROM t")).toEqual([{ n: 15, parent: 99 }]);
+});
+
+test("slow writes and a new kind of write get a request, and so a time limit, of their own", async () => {
+  const node = await emptyNode();
+  let nowMs = 0;
+  const sizes: number[] = [];
+  const fetch: typeof db.fetch = (url, init) => {
+    const body = init?.body instanceof Uint8Array ? new TextDecoder().decode(init.body) : "";
+    const size = body.match(/INTO t|UPDATE/g)?.length ?? 0;
+    if (size > 0) sizes.push(size);
+    nowMs += size * (body.includes("UPDATE") ? 1000 : 1);
+    return node.fetch(url, init);
+  };
+  const input = ["CREATE TABLE t(a, b);", ...inserts(1, 600), ...Array(3).fill("UPDATE t SET b = 1;")];
+  expect((await run([], { node: { fetch }, input, monotonicMs: () => nowMs })).code).toBe(0);
+  expect(sizes).toEqual([1, 500, 99, 1, 1, 1]);
+});
+
+const child = 'CREATE TABLE "loans" ("id" integer PRIMARY KEY AUTOINCREMENT, "book" REFERENCES "books");';
+const loan = 'INSERT INTO "loans" VALUES(1,1);';
+const parent = ['CREATE TABLE "books" ("id" integer PRIMARY KEY);', 'INSERT INTO "books" VALUES(1);'];
+const trigger = 'CREATE TRIGGER "gone" AFTER DELETE ON "books" BEGIN DELETE FROM loans; END;';
+const counter = `INSERT INTO "sqlite_sequence" VALUES('loans',7);`;
+const counters = ['DROP TABLE IF EXISTS "sqlite_sequence";', "CREATE TABLE sqlite_sequence(name,seq);", counter];
+const delimited = ["DELIMITER ;;", `${trigger};`, "", "DELIMITER ;"];
+const ending = [trigger, 'DELETE FROM "sqlite_sequence";', counter];
+
+test.each([
+  ["Adminer", ["-- Adminer 4.8.1 SQLite 3 3.40.1 dump", "", child, loan, ...parent, ...delimited, ...counters]],
+  ["Adminer without its header", [...parent, child, loan, ...counters, ...delimited]],
+  ["D1", ["PRAGMA defer_foreign_keys=TRUE;", child, loan, ...parent, ...ending]],
+  ["sqlite3", ["PRAGMA foreign_keys=OFF;", "BEGIN TRANSACTION;", child, loan, ...parent, ...ending, "COMMIT;"]],
+  ["Python", ["BEGIN TRANSACTION;", child, loan, ...parent, ...ending, "COMMIT;"]],
+])("a dump of %s loads whole as a script", async (_, lines) => {
+  for await (const { node, text, code } of scriptRuns(lines)) {
+    expect([code, text]).toEqual([0, expect.not.stringMatching(/err/i)]);
+    const sql = "SELECT book, seq, s.name FROM loans, books, sqlite_sequence, sqlite_schema s WHERE type = 'trigger'";
+    expect(await node.query(sql)).toEqual([{ book: 1, seq: 7, name: "gone" }]);
+  }
 });
 
 test(".dump without a file prints the database, and .import rejects a directory", async () => {
@@ -258,7 +380,7 @@ test.each([
   writeFileSync(file, script);
   for (const input of [script.split("\n"), [`.read ${file}`]]) {
     await db.exec("CREATE TABLE whole(a, b); INSERT INTO whole VALUES(1, 2)");
-    const { code } = await run(["--bail"], { input });
+    const { code } = await run([], { input });
     expect([code, await printed("SELECT * FROM whole", "DROP TABLE whole")]).toEqual([0, rows]);
   }
 });
@@ -341,11 +463,30 @@ test(".read still finds a file that 0.2.0 saved with quotes in its name", async 
   expect(await printed(".read 'quoted.sql'")).toBe("42\n");
 });
 
-test(".read decodes Windows-1252, and says so", async () => {
+test(".read takes the encoding from a byte order mark, and runs nothing of a file that it can't decode", async () => {
   const file = join(dir, "western.sql");
-  writeFileSync(file, "SELECT 'Z\xfcrich \x80';", "latin1");
-  expect(await printed(`.read ${file}`)).toBe("Zürich €\n");
-  expect(await run([`.read ${file}`])).toMatchObject({ code: 0, error: expect.stringContaining("Windows-1252") });
+  const script = "SELECT 1;\nSELECT 'Zürich';";
+  writeFileSync(file, `\ufeff${script}`, "utf16le");
+  expect(await printed(`.read ${file}`)).toBe("1\nZürich\n");
+  for (const [encoding, error] of [
+    ["latin1", /western\.sql: line 2 is not valid UTF-8: save/],
+    ["utf16le", /line 1 has a NUL byte, as in UTF-16 without a byte order mark/],
+  ] as const) {
+    writeFileSync(file, script, encoding);
+    expect(await run([`.read ${file}`])).toEqual({ code: 1, out: "", error: expect.stringMatching(error) });
+  }
+});
+
+test(".import needs --encoding for a file that is not Unicode", async () => {
+  const [node, file] = [await emptyNode(), join(dir, "cities.csv")];
+  writeFileSync(file, "id,name\n1,\xcc\xe8\xf0\n", "latin1");
+  expect(await run([`.import ${file}`], { node })).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("encoding"),
+  });
+  expect((await run([`.import --encoding windows-1251 ${file}`, "SELECT name FROM cities"], { node })).out).toBe(
+    "Мир\n",
+  );
 });
 
 test(".read keeps a statement together across a comment, and finds the end of a transaction behind one", async () => {
@@ -395,6 +536,8 @@ test("in the shell, a user with only the query permission can read, and one with
   expect((await as("execute", "CREATE TABLE t(a)", "PRAGMA foreign_keys = ON", "INSERT INTO t VALUES(7)")).code).toBe(
     0,
   );
+  const input = Array(5).fill("DELETE FROM t WHERE a = 0;");
+  expect((await run(["-u", "execute:pw"], { node, input })).code).toBe(0);
   expect(await as("query", "SELECT a FROM t", "BEGIN; SELECT a + 1 FROM t; COMMIT", "DELETE FROM t")).toMatchObject({
     out: "7\n8\n",
     error: expect.stringMatching(/401.*permission execute/),
@@ -539,7 +682,7 @@ test("a contentless index survives .dump and .read, and a failed load shows the 
   expect((await run([`.read ${file}`, "SELECT rowid FROM docs('tea')"], { node })).out).toMatch(/^7$/m);
   for (const command of [".read", ".restore"]) {
     const { code, error } = await run([`${command} ${file}`], { node });
-    expect([code, error.split("\n")[0]]).toEqual([1, "Error: table a already exists"]);
+    expect([code, error]).toEqual([1, expect.stringMatching(/^Error: table a already exists/)]);
   }
 });
 
@@ -622,7 +765,7 @@ test.each([
   [["BEGIN;", "PRAGMA foreign_keys=OFF;", ...rebuild, "COMMIT;"]],
 ])("the script %j keeps the child rows", async (input) => {
   const node = await family();
-  expect(await run(["-bail"], { node, input })).toMatchObject({ code: 0 });
+  expect(await run([], { node, input })).toMatchObject({ code: 0 });
   expect(await node.query("SELECT name FROM notes JOIN users ON id = user")).toEqual([{ name: "ada" }]);
 });
 
@@ -641,7 +784,7 @@ test.each([
   ],
 ])("the script %j fails at its DROP TABLE", async (input) => {
   const node = await family();
-  expect(await run(["-bail"], { node, input })).toMatchObject({
+  expect(await run([], { node, input })).toMatchObject({
     code: 1,
     error: expect.stringContaining("PRAGMA foreign_keys=OFF"),
   });

@@ -1,6 +1,7 @@
 import { PassThrough } from "node:stream";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { scriptDecoder } from "../../../../src/core/cli/shell/script-file.ts";
 import { StatementInput } from "../../../../src/core/cli/shell/statement-input.ts";
 import { splitScript, withLineFeeds } from "../../../../src/core/cli/shell/statement-lines.ts";
 import { statementsOf } from "../../../../src/core/cli/shell/statement-text.ts";
@@ -12,20 +13,17 @@ import { sampleStatements } from "./sample-statements.ts";
 /** The shell's input, with the texts that it would have run so far. */
 class Pipe {
   readonly texts: string[] = [];
-  readonly warnings: string[] = [];
+  error: string | null = null;
   readonly #time = new VirtualTime();
   readonly #stream = new PassThrough();
   readonly #reading: Promise<void>;
 
-  constructor(isFile = false) {
-    const terminal = pipedLines(
-      this.#stream,
-      isFile,
-      { isOutputTerminal: false, window: () => null },
-      withLineFeeds,
-      (text) => this.warnings.push(text),
-    );
-    this.#reading = this.#read(new StatementInput(this.#time, terminal, false));
+  constructor({ isFile = false, isRqlite = false } = {}) {
+    const output = { isOutputTerminal: false, window: () => null };
+    const terminal = pipedLines(this.#stream, isFile, output, { decode: scriptDecoder(), withLineFeeds });
+    this.#reading = this.#read(new StatementInput(this.#time, terminal, isRqlite)).catch((error: Error) => {
+      this.error = error.message;
+    });
   }
 
   async write(chunk: string | Uint8Array, pauseMs: number): Promise<void> {
@@ -71,7 +69,7 @@ async function expectStatements(
   }
   const expected = statements.map(tokenTexts);
   expect((await pipe.end()).flatMap(statementsOf).map(tokenTexts)).toEqual(expected);
-  expect([...splitScript(script)].flatMap(statementsOf).map(tokenTexts)).toEqual(expected);
+  expect([...splitScript(script)].flatMap(({ text }) => statementsOf(text)).map(tokenTexts)).toEqual(expected);
 }
 
 test("statements with semicolons stay whole, whatever lies between their tokens and wherever the pipe pauses", async () => {
@@ -93,47 +91,61 @@ test("statements and commands without semicolons end with their lines", async ()
   );
 });
 
-test("a program that waits for each line's answer waits a second for the first without a semicolon, and then 50 ms", async () => {
-  const pipe = new Pipe();
-  const lines = [
-    ["SELECT 1;", 0],
-    [".tables", 0],
-    ["DELETE FROM t", 1000],
-    ["SELEC 1", 50],
-    ["BEGIN", 50],
-  ] as const;
-  for (const [line, pauseMs] of lines) {
-    await pipe.write(`${line}\n`, pauseMs);
+test.each([
+  ["quolite", ["SELECT 2", "PRAGMA table_info(t)", "WITH u AS (SELECT 1) SELECT * FROM u", "DELETE FROM t; VALUES(1)"]],
+  ["rqlite", ["DELETE FROM t", "SELEC 1", "BEGIN"]],
+])("a program that waits for answers from %s gets %j run after a second, and then after 50 ms", async (name, lines) => {
+  const pipe = new Pipe({ isRqlite: name === "rqlite" });
+  await pipe.write("DELETE FROM u;\n", 0);
+  await pipe.write(".tables\n", 0);
+  expect(pipe.texts).toEqual(["DELETE FROM u;", ".tables"]);
+  for (const [at, line] of lines.entries()) {
+    await pipe.write(`${line}\n`, at === 0 ? 1000 : 50);
     expect(pipe.texts.at(-1)).toBe(line);
   }
 });
 
+const hourMs = 3_600_000;
+
 test.each([
-  ["an incomplete statement", false, "EXPLAIN QUERY PLAN\n", "DELETE FROM t;"],
-  ["a line", false, "DELETE FROM t\nWH", "ERE a;"],
-  ["a file", true, "DELETE FROM t\n", "WHERE a;"],
-])("the shell waits without a limit for the rest of %s", async (_, isFile, first, rest) => {
-  const pipe = new Pipe(isFile);
-  await pipe.write(first, 60_000);
+  ["DELETE FROM t\n", "WHERE a;"],
+  ["WITH u AS (SELECT 1) DELETE FROM t\n", "WHERE a;"],
+  ["SELECT 1; INSERT INTO t SELECT * FROM u -- ;\n\n", "WHERE a;"],
+  ["CREATE TABLE t(a)\n", "STRICT;"],
+  ["ROLLBACK\n", "TO x;"],
+  ["BEGIN\n", "IMMEDIATE;"],
+  ["VACUUM\n", "INTO 'copy';"],
+  ["PRAGMA incremental_vacuum\n", "(1);"],
+  ["EXPLAIN QUERY PLAN\n", "DELETE FROM t;"],
+  ["SELECT * FROM t\nWH", "ERE a;"],
+])("silence doesn't cut %j from %j, even after it has ended a query", async (first, rest) => {
+  const pipe = new Pipe();
+  await pipe.write("SELECT 0\n", 1000);
+  await pipe.write(first, hourMs);
   await pipe.write(rest, 0);
-  expect(await pipe.end()).toEqual([first + rest]);
+  expect(await pipe.end()).toEqual(["SELECT 0", first + rest]);
 });
 
-test.each([
-  ["DELETE FROM t", 29_000],
-  ["SELECT * FROM t", 4000],
-])("a script with semicolons may stall behind %j for %i ms", async (first, pauseMs) => {
-  const pipe = new Pipe();
-  await pipe.write(`SELECT 1; -- one\n.tables\n\n${first}\n`, pauseMs);
-  await pipe.write("WHERE a;\n", 0);
-  expect((await pipe.end()).at(-1)).toBe(`${first}\nWHERE a;`);
+test("silence ends nothing in a file", async () => {
+  const pipe = new Pipe({ isFile: true });
+  await pipe.write("SELECT * FROM t\n", hourMs);
+  await pipe.write("WHERE a;", 0);
+  expect(await pipe.end()).toEqual(["SELECT * FROM t\nWHERE a;"]);
 });
 
-test("a program that looks like a stalled script gets its answer too, and waits long only once", async () => {
+test("a write without a semicolon ends with the next statement, or with the input", async () => {
   const pipe = new Pipe();
-  await pipe.write("SELECT 1;\nDELETE FROM t\n", 30_000);
-  await pipe.write("SELECT 2;\nDELETE FROM u\n", 50);
-  expect(pipe.texts).toEqual(["SELECT 1;", "DELETE FROM t", "SELECT 2;", "DELETE FROM u"]);
+  await pipe.write("DELETE FROM t\n", hourMs);
+  await pipe.write("DELETE FROM u\n", hourMs);
+  expect(pipe.texts).toEqual(["DELETE FROM t"]);
+  expect(await pipe.end()).toEqual(["DELETE FROM t", "DELETE FROM u"]);
+});
+
+test("under the name rqlite, silence ends a write in a script with semicolons only after 30 s", async () => {
+  const pipe = new Pipe({ isRqlite: true });
+  await pipe.write("SELECT 1;\nDELETE FROM t\n", 29_000);
+  await pipe.write("WHERE a;\nDELETE FROM u\n", 31_000);
+  expect(pipe.texts).toEqual(["SELECT 1;", "DELETE FROM t\nWHERE a;", "DELETE FROM u"]);
 });
 
 test.each([
@@ -150,15 +162,29 @@ test.each([
   }
 });
 
+const marked = "\ufeffDELETE FROM t\nWHERE a = '\ufeff🦆\ufffd\u0a0a' OR café";
+const latin1 = (text: string): Buffer => Buffer.from(text, "latin1");
+const before = ["SELECT 1;"];
+
 test.each([
-  ["Windows-1252", Buffer.from("SELECT 'Gr\xfc\xdfe \x80' caf\xe9", "latin1"), "SELECT 'Grüße €' café", 1],
-  ["UTF-8", Buffer.from("\ufeffSELECT '\ufeff🦆\ufffd' café"), "SELECT '\ufeff🦆\ufffd' café", 0],
-])("input in %s keeps its characters wherever a chunk ends", async (_, bytes, text, warningCount) => {
-  for (let cut = 1; cut < bytes.length; cut++) {
+  ["UTF-8", Buffer.from(marked), [marked.slice(1)], null],
+  ["UTF-16LE", Buffer.from(marked, "utf16le"), [marked.slice(1)], null],
+  ["UTF-16BE", Buffer.from(marked, "utf16le").swap16(), [marked.slice(1)], null],
+  [
+    "Windows-1252",
+    latin1("SELECT 1;\nDELETE FROM t\nWHERE a = '\xfc';\nSELECT 2;\n"),
+    before,
+    "line 3 is not valid UTF-8",
+  ],
+  ["a bad first byte of a line", latin1("SELECT 1;\nDELETE FROM t\n\xa0WHERE a;"), before, "line 3 is not valid UTF-8"],
+  ["a cut character", latin1("SELECT 1;\nDELETE FROM caf\xc3"), before, "line 2 is not valid UTF-8"],
+  ["cut UTF-16", Buffer.from(marked, "utf16le").subarray(0, -1), [], "line 2 is not valid UTF-16LE"],
+  ["UTF-16 without a mark", Buffer.from("SELECT 1;\n", "utf16le"), [], "line 1 has a NUL byte"],
+])("input with %s gives the same statements wherever it stalls", async (_, bytes, texts, error) => {
+  for (let cut = 0; cut < bytes.length; cut++) {
     const pipe = new Pipe();
-    await pipe.write(bytes.subarray(0, cut), 1);
-    await pipe.write(bytes.subarray(cut), 1);
-    expect(await pipe.end()).toEqual([text]);
-    expect(pipe.warnings).toHaveLength(warningCount);
+    await pipe.write(bytes.subarray(0, cut), hourMs);
+    await pipe.write(bytes.subarray(cut), hourMs);
+    expect([await pipe.end(), pipe.error?.split(/[:,]/)[0] ?? null]).toEqual([texts, error]);
   }
 });

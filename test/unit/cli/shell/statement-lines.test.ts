@@ -9,7 +9,8 @@ function isOpen(sql: string): boolean {
   return statement.progress === "open";
 }
 
-const split = (script: string): readonly string[] => [...splitScript(script)].filter((text) => text !== "");
+const split = (script: string): readonly string[] =>
+  [...splitScript(script)].map(({ text }) => text).filter((text) => text !== "");
 
 const trigger = "CREATE TRIGGER t AFTER INSERT ON u BEGIN SELECT CASE WHEN 1 THEN 2 END;";
 const statement = fc.constantFrom(
@@ -99,6 +100,11 @@ test.each(["SELECT 1", "CREATE TABLE t(a)", "COMMIT"])("a mistyped line behind a
 test("the shell knows sqlite3's # comments, and its lines that stand for a semicolon", () => {
   const script = "# it's\nSELECT 1\nGO -- on\n# two\nSELECT 2\n/\nSELECT 3;\ngo\nDELETE FROM t\n/";
   expect(split(script)).toEqual(["SELECT 1", "SELECT 2", "SELECT 3;", "DELETE FROM t"]);
+});
+
+test("Adminer's DELIMITER lines are skipped between statements, and only there", () => {
+  const script = `SELECT 1;\nDELIMITER ;;\n${trigger} END;;\n\ndelimiter ;\nSELECT a AS\ndelimiter ;\nDELIMITER $$`;
+  expect(split(script)).toEqual(["SELECT 1;", `${trigger} END;;`, "SELECT a AS\ndelimiter ;", "DELIMITER $$"]);
 });
 
 // Reading the text again for each line would take hours.
