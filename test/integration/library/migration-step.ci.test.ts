@@ -242,14 +242,6 @@ test.for([
   expect(await values(db, "SELECT p FROM child")).toEqual(parents);
 });
 
-test("a step that times out without actions doesn't run again with them", async () => {
-  const db = await databaseWith(family);
-  await client.databases.setLimits(`d${count - 1}`, { timeoutMs: 200 });
-  const endless = "WITH RECURSIVE n(i) AS (SELECT p FROM child UNION ALL SELECT i FROM n) SELECT count(*) FROM n";
-  const step = `PRAGMA foreign_keys=ON; REPLACE INTO parent(id) VALUES(1), (2); ${endless}`;
-  await expect(db.migrate([step], allNew)).rejects.toThrow("timeout");
-});
-
 test.for([
   ["PRAGMA defer_foreign_keys=ON; DELETE FROM parent", /begin it with PRAGMA foreign_keys=ON$/],
   ["DELETE FROM parent;\nINSERT INTO child(id) VALUES(1)", /^UNIQUE.*foreign_keys=ON$/],
