@@ -679,7 +679,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cli/manual": { modules: ["base", "config"] },
   "cli/migrate": {
-    modules: ["base", "ports", "config", "sql/words", "sql/request", "client/http", "cli/connection", "cli/shell"],
+    modules: ["base", "ports", "config", "sql/request", "client/http", "cli/connection", "cli/shell"],
     types: ["client"],
   },
   "cli/restore": {

@@ -1,7 +1,7 @@
 /** Tests the commands' shared options and their messages, with a node in this process. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { runQuolite } from "../../../src/core/cli/mod.ts";
 import type { HttpClient, Process } from "../../../src/core/ports/mod.ts";
@@ -76,22 +76,56 @@ test.each([
   });
 });
 
-test("migrate refuses unmarked undo SQL, also in a dry run, but accepts it in a step that is applied", async () => {
-  const step = "CREATE TABLE a(x);\n-- Rollback: drop it again\nDROP TABLE a;\nCREATE TABLE b(x);";
-  const steps = mkdtempSync(join(tmpdir(), "quolite-steps-"));
-  onTestFinished(() => rmSync(steps, { recursive: true }));
-  writeFileSync(join(steps, "1.sql"), step);
-  const tenant = await db.databases.create("undo");
-  const migrate = (...flags: string[]) => run("migrate", "-db", "undo", ...flags, steps);
-  const refused = { code: 1, error: expect.stringContaining('1.sql: line 2 has "-- Rollback: drop it again"') };
-  expect(await migrate("-dry-run")).toMatchObject(refused);
-  expect(await migrate()).toMatchObject(refused);
+/** Returns a function that writes files into a new directory, and migrates a new database from it. */
+async function migratorOf(
+  name: string,
+): Promise<(texts: Record<string, string>, ...flags: string[]) => Promise<unknown>> {
+  const steps = join(dir, `.${name}`);
+  await db.databases.create(name);
+  return (texts, ...flags) => {
+    for (const [path, text] of Object.entries(texts)) {
+      mkdirSync(dirname(join(steps, path)), { recursive: true });
+      writeFileSync(join(steps, path), text);
+    }
+    return run("migrate", "-db", name, ...flags, steps);
+  };
+}
+
+const refused = (text: string): object => ({ code: 1, error: expect.stringContaining(text) });
+
+test("the command and the library refuse a comment about undoing, and cut a marked file", async () => {
+  const migrate = await migratorOf("undo");
+  const tenant = db.database("undo");
+  const unmarked = "CREATE TABLE a(x);\n-- Rollback: drop it again\nDROP TABLE a;";
+  const found = 'line 2 has "-- Rollback: drop it again"';
+  expect(await migrate({ "1.sql": unmarked }, "-dry-run")).toMatchObject(refused(`1.sql: ${found}`));
+  expect(await migrate({})).toMatchObject(refused(`1.sql: ${found}`));
+  await expect(tenant.migrate(["CREATE TABLE first(x)", unmarked])).rejects.toThrow(found);
   expect(await tenant.query("SELECT name FROM sqlite_schema")).toEqual([]);
 
-  // The library runs and records the whole text, as earlier releases of the command did.
-  await tenant.migrate([{ name: "1.sql", sql: step }]);
-  writeFileSync(join(steps, "2.sql"), "CREATE TABLE c(x)");
-  expect(await migrate()).toMatchObject({ code: 0, error: "", out: "migrated from version 1 to 2\n" });
+  const marked = "-- migrate:up\nCREATE TABLE a(x);\n-- migrate:down\nDROP TABLE a;";
+  await tenant.migrate([{ name: "1.sql", sql: marked }]);
+  // An applied step is not judged again.
+  const next = { "2.sql": "-- Up\n-- Down\nDROP TABLE a" };
+  expect(await migrate({ "1.sql": unmarked.replace(": drop it again", ""), ...next })).toMatchObject({
+    code: 0,
+    error: "",
+    out: "migrated from version 1 to 2\n",
+  });
+  expect(await tenant.query("SELECT name FROM sqlite_schema")).toEqual([{ name: "a" }]);
+});
+
+test("migrate refuses Flyway's placeholders and steps in a subdirectory, unless they are recorded", async () => {
+  const migrate = await migratorOf("flyway");
+  const first = `CREATE TABLE a AS SELECT '\${name}' AS text`;
+  expect(await migrate({ "V1__a.sql": first })).toMatchObject(refused("V1__a.sql: line 1 has the placeholder"));
+  expect(await migrate({ "V1__a.sql.conf": "placeholderReplacement=false" })).toMatchObject({ code: 0 });
+  expect(await migrate({ "V1__a.sql.conf": "", "V3__c.sql": "SELECT 3" })).toMatchObject({ code: 0 });
+  expect(await migrate({ "2026/V2__b.sql": "SELECT 2" })).toMatchObject(
+    refused("2026/V2__b.sql: steps in a subdirectory don't run"),
+  );
+  expect(await migrate({}, "-repair", "3")).toMatchObject({ code: 0 });
+  expect(await migrate({})).toMatchObject({ code: 0, out: "already at version 3\n" });
 });
 
 test.each(["-fk", "bench", "restore", "repair"])("quolite %s --help prints to stdout", async (word) => {

@@ -1,24 +1,45 @@
-/** What the names of the files in a flat directory tell: their order, and which of them undo others. */
-import { allConventions, conventions, plainWords } from "./conventions.ts";
+/** What the names of files tell: their order, and which of them undo others. */
 
-const { flyway } = conventions;
+export const flyway = {
+  /** Names with a version of several parts, by which they are ordered. */
+  versioned: /^[VB](\d+(?:[._]\d+)*)(?:__|\.sql$)/i,
+  /** A file that sums up all earlier steps. */
+  snapshot: /^B\d+(?:[._]\d+)*__/,
+  /** Files that Flyway runs repeatedly, after all others. We run them once. */
+  repeated: /^R__|^afterMigrate(?:Applied)?(?:__|\.sql$)/,
+  callback: /^(?:(?:before|after)[A-Z][A-Za-z]+|createSchema)(?:__|\.sql$)/,
+} as const;
 
-export const isSqlFile = (name: string): boolean => /^[^.].*\.sql$/i.test(name);
+/** The files in which tools keep the SQL that undoes a step, by their names in lower case. */
+const undoFiles = {
+  diesel: /^down\.sql$/,
+  golangMigrate: /\.down\.sql$/,
+  postgrator: /^\d+\.undo\.|\.undo\.sql$/,
+  yoyo: /(?:^|\.)rollback\.sql$/,
+  flyway: /^u\d+(?:[._]\d+)*(?:__|\.sql$)/,
+} as const;
+
+export const baseName = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+
+/** Returns whether a file has SQL, and no tool's name for SQL that undoes a step. */
+export const isForwardSql = (name: string): boolean =>
+  /^[^.].*\.sql$/i.test(name) && !Object.values(undoFiles).some((pattern) => pattern.test(name.toLowerCase()));
 
 export const isFlyway = (names: readonly string[]): boolean =>
-  names.some((name) => /^V.*__/i.test(name) && flyway.versionedFile.test(name));
+  names.some((name) => /^V.*__/i.test(name) && flyway.versioned.test(name));
 
 /** Sorts by a key, with `2` before `10`. */
-export function sortedByNumbers(names: readonly string[], keyOf = (name: string): string => name): readonly string[] {
+export function sortedByNumbers(names: readonly string[], keyOf: (name: string) => string): readonly string[] {
   const padded = (name: string): string => keyOf(name).replace(/\d+/g, (digits) => digits.padStart(32, "0"));
   return names.toSorted((a, b) => (padded(a) < padded(b) ? -1 : 1));
 }
 
 /** Puts `V1` before `V1.1` and `V1_2`, a snapshot after the step of its version, and repeated files last. */
-export function flywayKey(name: string): string {
+export function flywayKey(path: string): string {
+  const name = baseName(path);
   // Flyway reads an underscore in a description as a space.
-  if (flyway.repeatedFile.test(name)) return `\uffff${name.replace(/\.sql$/i, "").replaceAll("_", " ")}`;
-  const version = flyway.versionedFile.exec(name)?.[1]?.replaceAll("_", ".");
+  if (flyway.repeated.test(name)) return `\uffff${name.replace(/\.sql$/i, "").replaceAll("_", " ")}`;
+  const version = flyway.versioned.exec(name)?.[1]?.replaceAll("_", ".");
   if (version === undefined) return name;
   return flyway.snapshot.test(name) ? `V${version} ~` : `${name[0]}${version} ${name}`;
 }
@@ -29,48 +50,27 @@ export const timestampKey = (name: string): string =>
     date.replace(/\D/g, "").padEnd(14, "0"),
   );
 
-export const isMarkedAsUndo = (name: string): boolean =>
-  allConventions.some(({ undoFile }) => undoFile?.test(name.toLowerCase()));
-
-const numberOf = (name: string): string | undefined => /\d+(?:[-_.]\d+)*/.exec(name)?.[0];
-
-/** Returns whether a file undoes a step by a tool's rule, rather than by our reading of its name. */
-export const isCertainUndo = (name: string, steps: readonly string[]): boolean =>
-  conventions.golangMigrate.undoFile.test(name) ||
-  (/^U\d/.test(name) && steps.includes(`V${name.slice(1)}`)) ||
-  (isMarkedAsUndo(name) && steps.some((step) => numberOf(step) === numberOf(name)));
+const upWord = /^(?:up|do|upgrade|forward|apply)$/;
+const undoWord = /^(?:down|downgrade|rollback|undo|revert|reverse)$/;
 
 const wordsOf = (name: string): readonly string[] =>
-  name
-    .slice(0, -".sql".length)
-    .toLowerCase()
-    .match(/\d+|\p{L}+/gu) ?? [];
+  name.match(/\p{Lu}?\p{Ll}+|\p{L}+/gu)?.map((word) => word.toLowerCase()) ?? [];
+/** `U1_notes.sql` is a near miss of Flyway's name. */
+const suggestsUndo = (name: string): boolean => /^u\d/i.test(name) || wordsOf(name).some((word) => undoWord.test(word));
 
-/** Returns the name's words without one that matches, for each that does. */
-function stemsOf(name: string, direction: RegExp): readonly string[] {
-  const words = wordsOf(name);
-  return words.flatMap((word, at) => (direction.test(word) ? words.toSpliced(at, 1).join(" ") : []));
-}
+/** What a step shares with the file that undoes it: its number, or else its other words. */
+const subjectOf = (name: string): string =>
+  /\d+(?:[-_.]\d+)*/.exec(name)?.[0] ??
+  wordsOf(name)
+    .filter((word) => !upWord.test(word) && !undoWord.test(word))
+    .join(" ");
 
-/** Returns the files that undo a step. `3_scale_down.sql` only does so beside `3_scale_up.sql` or `3_scale.sql`. */
-export function undoFiles(names: readonly string[]): ReadonlySet<string> {
-  const upStems = new Set(names.flatMap((name) => stemsOf(name, plainWords.upInName)));
-  const wholeNames = new Set(names.map((name) => wordsOf(name).join(" ")));
-  // A word in the middle, as in `add_down_payment` beside `add_payment`, tells nothing.
-  const extendsOther = (words: readonly string[]): boolean =>
-    [0, -1].some(
-      (at) => plainWords.downInName.test(words.at(at) ?? "") && wholeNames.has(words.toSpliced(at, 1).join(" ")),
-    );
-  const isUndo = (name: string): boolean =>
-    isMarkedAsUndo(name) ||
-    stemsOf(name, plainWords.downInName).some((stem) => upStems.has(stem)) ||
-    extendsOther(wordsOf(name));
-  return new Set(names.filter(isUndo));
-}
-
-/** Returns the steps that this file seems to undo by its name, as `2_rollback.sql` does `2_notes.sql`. */
-export function seeminglyUndone(name: string, names: readonly string[]): readonly string[] {
-  if (!/^(?:\d+[-_]down\.sql$|(?:rollback|undo|down)[-_]\d)|[-_](?:rollback|undo)\.sql$/.test(name.toLowerCase()))
-    return [];
-  return names.filter((other) => other !== name && numberOf(other) !== undefined && numberOf(other) === numberOf(name));
+/** Maps each file that may undo another to that one. `2_rollback.sql` may undo `2_notes.sql`, but `3_revert_prices.sql` alone is a step. */
+export function possibleUndos(names: readonly string[]): ReadonlyMap<string, string> {
+  const undone = new Map<string, string>();
+  for (const group of Map.groupBy(names, subjectOf).values()) {
+    const step = group.find((name) => !suggestsUndo(name)) ?? group[0];
+    for (const name of group) if (step !== undefined && name !== step && suggestsUndo(name)) undone.set(name, step);
+  }
+  return undone;
 }

@@ -3,9 +3,8 @@ import type { Database, DatabaseError, MigrationProgress, RunnerOptions } from "
 import type { RuntimePorts } from "../../ports/mod.ts";
 import { optimizedBytesMin, refreshStatistics } from "../../sql/request/mod.ts";
 import { DryRunReport } from "./dry-run.ts";
-import type { readDirectory } from "./step-files.ts";
+import type { DirectoryStep } from "./step-files.ts";
 
-type Directory = ReturnType<typeof readDirectory>;
 type Ports = Pick<RuntimePorts, "process" | "clock">;
 
 /** The databases to migrate. An empty name selects the default one. */
@@ -23,14 +22,13 @@ const examplesMax = 5;
 export async function migrateDirectory(
   ports: Ports,
   db: Database,
-  { steps, warnings }: Directory,
+  steps: readonly DirectoryStep[],
   job: MigrationJob,
 ): Promise<0 | 1> {
   const { process: system } = ports;
   const { dryRun, prefix = "", template } = job.options;
   const lineStart = system.hasErrorTerminal() ? clearLine : "";
   const onWarning = (text: string): void => system.writeError(`${lineStart}warning: ${text}\n`);
-  for (const text of warnings) onWarning(text);
   const report = new DryRunReport(steps.map(({ name }) => name));
   let visited = 0;
   let pending = 0;

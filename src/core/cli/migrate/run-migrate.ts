@@ -45,11 +45,11 @@ export async function runMigrate(ports: RuntimePorts, args: readonly string[]): 
   const token = values.url.includes("@") ? done("") : readToken(system);
   const auth = (token.ok && token.value) || undefined;
   try {
-    const directory = readDirectory(files, rest[0] ?? "");
+    const steps = readDirectory(files, rest[0] ?? "");
     const fetch = fetchOver(ports.httpClient, readTls(files, tlsOfFlags(values)));
     if (!token.ok) throw new Error(token.error);
     const db = await connect({ clock, timers, entropy, fetch }, { url: values.url.split(",").map(withScheme), auth });
-    return await migrateDirectory(ports, db, directory, jobOf(parsed.value)).finally(() => db.close());
+    return await migrateDirectory(ports, db, steps, jobOf(parsed.value)).finally(() => db.close());
   } catch (error) {
     system.writeError(`fatal: ${errorText(error)}${loginHint(error, values.url, auth)}\n`);
     return 1;

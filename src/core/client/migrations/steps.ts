@@ -31,8 +31,8 @@ interface Boundary {
   readonly line: number;
 }
 
-/** Drizzle ends a statement with this comment, with or without a semicolon. */
-const breakpoint = "--> statement-breakpoint";
+/** Drizzle, goose and sql-migrate end a statement with these comments, with or without a semicolon. */
+const statementEnd = /--> statement-breakpoint|-- *\+(?:goose|migrate) +[Ss]tatement[Ee]nd\b.*/g;
 /** The runner switches and checks foreign keys itself, so these PRAGMAs are not sent. */
 const foreignKeyPragmas = ["foreign_keys", "defer_foreign_keys", "foreign_key_check"];
 const isVacuum = beginsWith("vacuum");
@@ -41,9 +41,11 @@ const encoder = new TextEncoder();
 const refusal = (line: number, message: string): Error =>
   Object.assign(failure("ARGS_INVALID", message), { stepLine: line });
 
-/** Replaces Drizzle's breakpoints with semicolons. */
-export const withSemicolons = (sql: string): string =>
-  replaceTokens(sql, ({ text }) => (text.startsWith(breakpoint) ? text.replaceAll(breakpoint, ";") : text));
+/** Replaces the comments that end a statement with semicolons. */
+export function withSemicolons(sql: string): string {
+  if (sql.search(statementEnd) < 0) return sql;
+  return replaceTokens(sql, ({ text }) => (text.search(statementEnd) === 0 ? text.replace(statementEnd, ";") : text));
+}
 
 function* eachStatement(text: string): Generator<{ sql: string; line: number }> {
   let line = 1;
