@@ -129,10 +129,6 @@ function readSources(
   const { users } = file.value;
   const refusals = file.value.refusals.map((refusal) => `${authFile}: ${refusal}`);
   const warnings = file.value.warnings.map((warning) => `${authFile}: ${warning}`);
-  if (text.value.includes("\ufffd"))
-    warnings.push(
-      `${authFile}: some characters are not valid UTF-8, so logins with them may fail: save the file as UTF-8`,
-    );
   if (authTokenKeyFile === null) return done({ users, tokens: null, refusals, warnings });
   const read = readTokenKeys(files, authTokenKeyFile);
   if (!read.ok) return read;

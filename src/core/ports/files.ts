@@ -111,15 +111,24 @@ export function unlessDiskFull<T>(act: () => T, full: (reason: string) => T): T 
 
 const chunkBytes = 16 * 1024;
 
-/**
- * Reads a file or a pipe in UTF-8 or UTF-16. Returns null if the file is missing. Throws FileError. Invalid bytes become U+FFFD, and
- * that must not change, because passwords and the locations of backups would change with it.
- */
+/** Reads a user's file or pipe, in UTF-8 or by its byte order mark. Returns null if it is missing. Throws FileError, also if it is no such text. */
 export function readText(files: Pick<Files, "exists" | "open" | "readPipe">, path: string): string | null {
   if (!files.exists(path)) return null;
   const bytes = files.readPipe?.(path) ?? readBytes(files, path);
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+  const encoding = encodingOf(bytes);
+  let text: string;
+  try {
+    text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch {
+    throw new FileError("EILSEQ", `${path} is not valid ${encoding.toUpperCase()}: save it as UTF-8`);
+  }
+  if (!text.includes("\0")) return text;
+  throw new FileError("EILSEQ", `${path} has zero bytes, as UTF-16 without a byte order mark does: save it as UTF-8`);
 }
+
+/** Like `readText`, for a file that a program has written, and whose parser deals with damage. Invalid bytes become U+FFFD. */
+export const readLenientText = (files: Pick<Files, "exists" | "open">, path: string): string | null =>
+  files.exists(path) ? new TextDecoder().decode(readBytes(files, path)) : null;
 
 /** Reads a whole file. Throws FileError. */
 export function readBytes(files: Pick<Files, "open">, path: string): Uint8Array {
@@ -184,7 +193,7 @@ export const openFilesMax = (files: Pick<Files, "exists" | "open">): number =>
 
 function processCounter(files: Pick<Files, "exists" | "open">, name: string, line: RegExp): number | null {
   try {
-    const digits = line.exec(readText(files, `/proc/${name}`) ?? "")?.[1];
+    const digits = line.exec(readLenientText(files, `/proc/${name}`) ?? "")?.[1];
     return digits === undefined ? null : Number(digits);
   } catch (error) {
     if (error instanceof FileError) return null;

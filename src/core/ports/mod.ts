@@ -33,6 +33,7 @@ export {
   openStored,
   privateBytes,
   readBytes,
+  readLenientText,
   readText,
   replaceText,
   type ThreadDelays,

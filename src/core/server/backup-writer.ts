@@ -1,7 +1,7 @@
 import type { ShippedNode, Standby } from "../backup/log/mod.ts";
 import { isJsonObject, isOutboundAddress, parseJson, present } from "../base/mod.ts";
 import { type NodeHost, readRecovery } from "../cluster/host/mod.ts";
-import { type Files, type RuntimePorts, readText, replaceText } from "../ports/mod.ts";
+import { type Files, type RuntimePorts, readLenientText, replaceText } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import { ownCaller } from "../service/mod.ts";
 
@@ -21,7 +21,7 @@ const standbyPath = ({ dataDir, flag }: BackupTarget): string => `${dataDir}/raf
 
 /** Returns null unless the node is on standby for this target. Throws FileError. */
 export function readStandby(files: Files, target: BackupTarget): Standby | null {
-  const parsed = parseJson(readText(files, standbyPath(target)) ?? "");
+  const parsed = parseJson(readLenientText(files, standbyPath(target)) ?? "");
   if (!parsed.ok || !isJsonObject(parsed.value) || parsed.value.name !== target.name) return null;
   const { txid, checksum, point } = parsed.value;
   return { txid: Number(txid), checksum: BigInt(String(checksum)), point: typeof point === "string" ? point : null };
@@ -37,7 +37,7 @@ export function backupWriter(
   const { flag, name, dataDir } = target;
   const recovery = readRecovery(files, dataDir);
   const conflictPath = `${dataDir}/raft/${flag}.conflict`;
-  let isInConflict = readText(files, conflictPath) === name;
+  let isInConflict = readLenientText(files, conflictPath) === name;
   let standby = readStandby(files, target);
   return {
     committedLog: host.committedLog,

@@ -1,7 +1,7 @@
 import { goDuration, present } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Metrics } from "../metrics/mod.ts";
-import { FileError, type Files, randomInteger, readText, replaceText } from "../ports/mod.ts";
+import { FileError, type Files, randomInteger, readLenientText, replaceText } from "../ports/mod.ts";
 import type { VacuumTimes } from "./handlers/mod.ts";
 import { type OptimizedNode, type OptimizerPorts, optimizeTenants } from "./tenant-optimizer.ts";
 
@@ -156,7 +156,7 @@ export class Maintenance {
     const { files } = this.#ports;
     const times = new Map<string, MaintenanceTimes>();
     try {
-      for (const [, name = "", since, last] of (readText(files, this.#path) ?? "").matchAll(line))
+      for (const [, name = "", since, last] of (readLenientText(files, this.#path) ?? "").matchAll(line))
         times.set(name, { sinceMs: Number(since), lastMs: last === undefined ? null : Number(last) });
     } catch (error) {
       if (!(error instanceof FileError)) throw error;

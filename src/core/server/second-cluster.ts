@@ -9,7 +9,7 @@ import { dataPaths } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { MembershipClaim } from "../peers/transport/mod.ts";
-import { FileError, type Files, readText, replaceText } from "../ports/mod.ts";
+import { FileError, type Files, readLenientText, replaceText } from "../ports/mod.ts";
 
 /** The cluster that this run has created. */
 interface NewCluster {
@@ -44,7 +44,7 @@ const refusalOf = (config: Config, caller: string): string =>
 
 /** Returns why a data directory must not be served, or null. */
 export function secondClusterError(files: Files, config: Config): string | null {
-  const caller = readText(files, markOf(config));
+  const caller = readLenientText(files, markOf(config));
   return caller === null ? null : refusalOf(config, caller);
 }
 

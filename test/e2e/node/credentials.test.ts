@@ -110,10 +110,12 @@ describe.each(runtimesFor("bun"))("credentials on %s", (runtime) => {
       `failed to reload credentials, so the previous ones remain in use: ${file}: JSON syntax error in line 1, column 3`,
     );
     expect(await statusOf("/db/query", headerOf("query"))).toBe(405);
-    writeFileSync(file, JSON.stringify([...users, { username: "björn", password: "b", perms: ["querry"] }]), "latin1");
+    const extended = JSON.stringify([...users, { username: "björn", password: "b", perms: ["querry"] }]);
+    writeFileSync(file, extended, "latin1");
+    await hasLogged(`${file} is not valid UTF-8: save it as UTF-8`);
+    writeFileSync(file, extended);
     await hasLogged(`credentials reloaded from ${file}`);
     await hasLogged(`${file}: user ${users.length + 1}: unknown permission "querry" has no effect`);
-    await hasLogged(`${file}: some characters are not valid UTF-8`);
 
     for (const [path, ...needed] of routes) {
       for (const { username, perms } of users) {

@@ -1,5 +1,12 @@
 import { homeOf } from "../../base/mod.ts";
-import { type Files, type ReceivedHostKey, readText, SftpError, type SftpLogin } from "../../ports/mod.ts";
+import {
+  type Files,
+  type ReceivedHostKey,
+  readLenientText,
+  readText,
+  SftpError,
+  type SftpLogin,
+} from "../../ports/mod.ts";
 
 /** A server's public key, as listed in a `known_hosts` file. */
 interface HostKey {
@@ -128,7 +135,7 @@ function readKey(files: SftpEnvironment["files"], path: string): string | null {
 
 function readIfAllowed(files: SftpEnvironment["files"], path: string): string | null {
   try {
-    return readText(files, path);
+    return readLenientText(files, path);
   } catch {
     return null;
   }

@@ -6,7 +6,7 @@
  * copies can't be rewritten. Such a copy stays and is a *doubt*, which `/erase` reports in place of success until the operator deletes it.
  */
 import { dataPaths, friendlySize, type LogIndex, logIndex } from "../../base/mod.ts";
-import { delay, FileError, type Files, type Logger, readText, type Timers } from "../../ports/mod.ts";
+import { delay, FileError, type Files, type Logger, readLenientText, type Timers } from "../../ports/mod.ts";
 import {
   type CopyComparison,
   type CopyFindings,
@@ -56,7 +56,7 @@ const loggedNamesMax = 20;
 
 /** Returns the erasures that the node in `dir` has completed, the newest first. Throws FileError. */
 export const readErasures = (files: Files, dir: string): readonly LogIndex[] =>
-  (readText(files, `${dir}/${dataPaths.erasuresFile}`)?.match(/^\d{1,15}$/gm) ?? []).map((line) =>
+  (readLenientText(files, `${dir}/${dataPaths.erasuresFile}`)?.match(/^\d{1,15}$/gm) ?? []).map((line) =>
     logIndex(Number(line)),
   );
 

@@ -10,7 +10,7 @@
  * without a hub, until a hub admits the guest for its own data again.
  */
 import { type DatabaseIdentity, databaseIdentity, dataPaths } from "../../base/mod.ts";
-import { type Files, readText, replaceText } from "../../ports/mod.ts";
+import { type Files, readLenientText, replaceText } from "../../ports/mod.ts";
 import { listSavedCopies } from "../../storage/work/mod.ts";
 
 export type CopyScope =
@@ -41,7 +41,7 @@ const misfitMarkOf = (dir: string): string => `${dir}/raft/misfit`;
 
 /** Returns null if the directory has never been bound to one database. Throws FileError. */
 export function readScope(files: Files, dir: string): CopyScope | null {
-  const text = readText(files, recordOf(dir))?.trim();
+  const text = readLenientText(files, recordOf(dir))?.trim();
   if (text === undefined) return null;
   if (text === allText) return { type: "all-databases" };
   return { type: "one-database", database: /^-?\d{1,15}$/.test(text) ? databaseIdentity(Number(text)) : null };

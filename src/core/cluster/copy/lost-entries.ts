@@ -4,7 +4,7 @@
  * that resumes at one of them gets a reset.
  */
 import { type LogIndex, logIndex } from "../../base/mod.ts";
-import { type Files, readText, replaceText } from "../../ports/mod.ts";
+import { type Files, readLenientText, replaceText } from "../../ports/mod.ts";
 
 export interface LostEntries {
   /** How often the node has replaced its copy. */
@@ -17,7 +17,8 @@ const pathOf = (dir: string): string => `${dir}/raft/lost-entries`;
 
 /** Throws FileError. */
 export function readLostEntries(files: Files, dir: string): LostEntries {
-  const [, replacements = 0, through = 0] = /^(\d{1,15}) (\d{1,15})$/.exec(readText(files, pathOf(dir)) ?? "") ?? [];
+  const [, replacements = 0, through = 0] =
+    /^(\d{1,15}) (\d{1,15})$/.exec(readLenientText(files, pathOf(dir)) ?? "") ?? [];
   return { replacements: Number(replacements), through: logIndex(Number(through)) };
 }
 

@@ -9,7 +9,7 @@ import { dataPaths, isJsonObject, parseJson } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { ClusterNode, ClusterState } from "../../consensus/node/mod.ts";
 import { isVoter } from "../../consensus/raft/mod.ts";
-import { FileError, type Files, readText, replaceText, unlessDiskFull } from "../../ports/mod.ts";
+import { FileError, type Files, readLenientText, replaceText, unlessDiskFull } from "../../ports/mod.ts";
 import { removeDamagedData } from "../../storage/work/mod.ts";
 import { type Identity, identityPath } from "../identity/mod.ts";
 import { leaveMark, markPaths } from "./marks.ts";
@@ -33,7 +33,7 @@ export const isRecordedReplica = (files: Files, { voter, dataDir }: Config): boo
   !voter && files.exists(recordOf(dataDir)) && !files.exists(`${dataDir}/raft/peers.json`);
 
 export function readRecord(files: Files, dir: string): StoredRecord {
-  const parsed = parseJson(readText(files, recordOf(dir)) ?? "{}");
+  const parsed = parseJson(readLenientText(files, recordOf(dir)) ?? "{}");
   const { identity, clusterId, voterAddresses } = parsed.ok && isJsonObject(parsed.value) ? parsed.value : {};
   return {
     identity: typeof identity === "string" ? identity : null,
@@ -87,8 +87,8 @@ export class ReplicaRecord {
     this.#files = files;
     this.#config = config;
     this.#identity = identity;
-    this.#identityText = config.voter ? null : readText(files, identityPath(dataDir));
-    this.#text = readText(files, recordOf(dataDir));
+    this.#identityText = config.voter ? null : readLenientText(files, identityPath(dataDir));
+    this.#text = readLenientText(files, recordOf(dataDir));
     this.clusterId = readRecord(files, dataDir).clusterId;
     const isAside = files.exists(markPaths.setAside(dataDir));
     this.hadCopy = !this.#mayVote && (this.clusterId !== null || isAside);

@@ -7,7 +7,7 @@
  */
 import { dataPaths, failed, type Outcome } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { clearFiles, type Files, readText, replaceText } from "../../ports/mod.ts";
+import { clearFiles, type Files, readLenientText, replaceText } from "../../ports/mod.ts";
 import {
   forgetMembers,
   type Identity,
@@ -91,7 +91,7 @@ function setAside(files: Files, dir: string, disposal: "set-aside" | "delete"): 
   const kinds = ["log", "spare", "checkpoint", "image", "vote", "replacement"] as const;
   clearFiles(files, dir, kinds, { moveTo: aside, deleting: keeps ? ["spare"] : kinds });
   files.makeDir(`${aside}/raft`);
-  if (keeps) replaceText(files, identityPath(aside), readText(files, identityPath(dir)) ?? "", "synced");
+  if (keeps) replaceText(files, identityPath(aside), readLenientText(files, identityPath(dir)) ?? "", "synced");
   forgetMembers(files, dir);
   files.rename(markPaths.damaged(dir), markPaths.setAside(dir));
   files.syncDir(`${dir}/raft`);

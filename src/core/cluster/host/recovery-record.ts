@@ -1,5 +1,5 @@
 import { isJsonObject, parseJson } from "../../base/mod.ts";
-import { type Files, readText, replaceText } from "../../ports/mod.ts";
+import { type Files, readLenientText, replaceText } from "../../ports/mod.ts";
 import { decodeConfiguration } from "../replication/mod.ts";
 
 /** What a node remembers of its recoveries with `raft/peers.json`, so that it can continue the backups from before them. */
@@ -14,7 +14,7 @@ const pathIn = (dataDir: string): string => `${dataDir}/raft/recovery.json`;
 
 /** Returns null if the node was never recovered, or if the file is damaged. Throws FileError. */
 export function readRecovery(files: Files, dataDir: string): RecoveryRecord | null {
-  const parsed = parseJson(readText(files, pathIn(dataDir)) ?? "");
+  const parsed = parseJson(readLenientText(files, pathIn(dataDir)) ?? "");
   if (!parsed.ok || !isJsonObject(parsed.value)) return null;
   const { time_ms: timeMs, clusters } = parsed.value;
   return typeof timeMs === "number" && Array.isArray(clusters) ? { timeMs, clusterIds: clusters.map(String) } : null;

@@ -14,7 +14,7 @@ import {
 } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
-import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
+import { type Entropy, type Files, randomHex, readLenientText, readText, replaceText } from "../../ports/mod.ts";
 import { memberListError } from "../replication/mod.ts";
 
 /** An initial member of a cluster. */
@@ -242,7 +242,7 @@ export interface StoredIdentity {
 }
 
 function readStored(files: Files, path: string): Verified<StoredIdentity | null> {
-  const text = readText(files, path);
+  const text = readLenientText(files, path);
   if (text === null) return done(null);
   const parsed = parseJson(text);
   const value = parsed.ok ? parsed.value : null;
