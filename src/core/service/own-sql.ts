@@ -30,7 +30,12 @@ interface Answer<Body> {
 }
 
 interface Entries<Row> {
-  readonly results: readonly { readonly rows?: Row[]; readonly values?: Row[]; readonly error?: string }[];
+  readonly results: readonly {
+    readonly rows?: Row[];
+    readonly values?: Row[];
+    readonly rows_affected?: number;
+    readonly error?: string;
+  }[];
 }
 
 interface Steps {
@@ -85,7 +90,10 @@ export class OwnSql {
   }
 
   /** Runs one write, or a JSON array of them that is already encoded. Fails with the first statement that does. */
-  async execute(sql: string | ServiceCall["body"], requestOptions: RequestOptions): Result<Answer<unknown>> {
+  async execute(
+    sql: string | ServiceCall["body"],
+    requestOptions: RequestOptions,
+  ): Result<Answer<Partial<Entries<never>>>> {
     const body = typeof sql === "string" ? encode([this.#marked(sql)]) : sql;
     const answer = await this.#submit<Partial<Entries<never>>>({
       endpoint: "execute",

@@ -76,9 +76,8 @@ async function store(
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));
   const report = { table, created, rows: reading.rowCount, columns, warnings: [...remarks, ...plan.remarks] };
-  const text = JSON.stringify(report, null, parameters.pretty ? 4 : 0);
-  if (created || reading.rowCount > 0) await writer.store(plan, file.length, wasIdle, text);
-  return jsonResponse(text);
+  if (created || reading.rowCount > 0) return jsonResponse(await writer.store(plan, file.length, wasIdle, report));
+  return jsonResponse(JSON.stringify(report, null, parameters.pretty ? 4 : 0));
 }
 
 /** Returns a hash of the file, and of the parameters that decide what is stored. */

@@ -1,6 +1,15 @@
-import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
+import { done, failed, freeBytes, joinBytes, type Outcome, plainMessage } from "../../base/mod.ts";
 import { type OwnFailure, OwnSql, type RequestOptions } from "../../service/mod.ts";
-import { choiceOf, type IdempotencyKey, kindOf, plainOptions, withKey } from "../../sql/results/mod.ts";
+import {
+  type ChangeCounts,
+  choiceOf,
+  finalReport,
+  type IdempotencyKey,
+  type ImportReport,
+  kindOf,
+  plainOptions,
+  withKey,
+} from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
 import {
   type Bytes,
@@ -85,13 +94,12 @@ export class ImportRequests {
     await this.#execute("SELECT 1", false, this.#idempotencyKey);
   }
 
-  /** Like `send`, for the transaction that completes the import. A repeated import gets `report` as its response. */
-  commit(report: string): Promise<RefusedStatement | null> {
-    const outer = this.#idempotencyKey?.outer;
-    return this.send(
-      false,
-      this.#idempotencyKey && outer && { ...this.#idempotencyKey, outer: { ...outer, answer: report } },
-    );
+  /** Like `send`, for the transaction that completes the import. Returns the response, which a repeated import gets too. */
+  async commit(report: ImportReport): Promise<Outcome<string, RefusedStatement>> {
+    const answer = JSON.stringify(report, null, this.#context.parameters.pretty ? 4 : 0);
+    const key = this.#idempotencyKey;
+    const sent = await this.#send(false, key?.outer && { ...key, outer: { ...key.outer, answer } });
+    return sent.ok ? done(finalReport(answer, sent.value)) : sent;
   }
 
   /** Adds a statement to the next transaction. */
@@ -123,8 +131,13 @@ export class ImportRequests {
   }
 
   /** Runs the added statements in one transaction, and returns null if it commits. With `isCleanup`, runs even after a disconnect. */
-  async send(isCleanup = false, idempotencyKey?: IdempotencyKey): Promise<RefusedStatement | null> {
-    if (this.#parts.length === 0) return null;
+  async send(isCleanup = false): Promise<RefusedStatement | null> {
+    const sent = await this.#send(isCleanup);
+    return sent.ok ? null : sent.error;
+  }
+
+  async #send(isCleanup: boolean, idempotencyKey?: IdempotencyKey): Promise<Outcome<ChangeCounts, RefusedStatement>> {
+    if (this.#parts.length === 0) return done({});
     const body = joinBytes([...this.#parts, encoder.encode("]")]);
     for (const part of this.#parts.splice(0)) freeBytes(part);
     try {
@@ -145,18 +158,18 @@ export class ImportRequests {
     sql: string | Bytes,
     isCleanup: boolean,
     idempotencyKey?: IdempotencyKey,
-  ): Promise<RefusedStatement | null> {
+  ): Promise<Outcome<ChangeCounts, RefusedStatement>> {
     const { service, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
     const end = await new OwnSql(service, caller).execute(sql, withKey(this.#options(true), idempotencyKey));
     if (end.ok && end.value.replayed !== null) throw new ImportAbort(replayed(jsonResponse(end.value.replayed)));
-    if (end.ok) return null;
+    if (end.ok) return done(end.value.body);
     // A deferred foreign key fails the COMMIT, and so the whole request.
     if (end.error.type === "error" && plainMessage(end.error).endsWith(missingParent))
-      return { span: null, message: plainMessage(end.error) };
+      return failed({ span: null, message: plainMessage(end.error) });
     if (end.error.type !== "statement") throw this.#errorOf(end.error);
-    return { span: this.#spans[end.error.at] ?? null, message: end.error.message };
+    return failed({ span: this.#spans[end.error.at] ?? null, message: end.error.message });
   }
 
   #options(transaction: boolean): RequestOptions {

@@ -1,5 +1,6 @@
-import { waitingPrefix } from "../../base/mod.ts";
+import { failed, type Outcome, waitingPrefix } from "../../base/mod.ts";
 import { randomHex } from "../../ports/mod.ts";
+import type { ImportReport } from "../../sql/results/mod.ts";
 import {
   InvalidFileError,
   insertOf,
@@ -16,7 +17,7 @@ import { type ImportRequests, missingParent, noSpace, type RefusedStatement, typ
 import { noReferences, referencesOf, withCause } from "./table-references.ts";
 
 /** More errors that are not caused by a particular row. */
-const stopped = /^(?:execute timeout|interrupted|disk I\/O)/;
+const stopped = /^(?:execute timeout|interrupted|disk I\/O|cannot modify)/;
 /** A statement that always fails, and so undoes its transaction. */
 const undoing = "INSERT INTO";
 
@@ -108,10 +109,10 @@ export class TableWriter {
   }
 
   /**
-   * Stores all rows of a file, or none. Throws an `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
+   * Stores all rows of a file, or none, and returns the response. Throws an `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
    * writing. Only then a large file may go in one request, which is faster but keeps the writer busy for twice as long at a time.
    */
-  async store(plan: Target, fileBytes: number, isIdle: boolean, report: string): Promise<void> {
+  async store(plan: Target, fileBytes: number, isIdle: boolean, report: ImportReport): Promise<string> {
     const requests = this.#requests;
     const isLarge = fileBytes > this.#requestBytesMax;
     const { creation } = plan;
@@ -120,7 +121,11 @@ export class TableWriter {
     const mayFit = isDrafted || !isLarge || (isIdle && (await this.fitsSpareMemory(fileBytes)));
     if (!isDrafted && creation !== null) requests.add(creation);
     if (isDrafted || (mayFit && (await this.#addValues(plan, null, isLarge))))
-      return this.#commit(plan, report, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
+      return this.#commit(
+        plan,
+        this.#counted(report, 1),
+        async (suspects) => void (await this.#addValues(plan, suspects, isLarge)),
+      );
     requests.clear();
     const tables: WaitingTable[] = [];
     try {
@@ -131,13 +136,25 @@ export class TableWriter {
       });
       if (creation !== null) requests.add(creation);
       this.#addCopies(tables, plan, null);
-      await this.#commit(plan, report, (suspects) => this.#addCopies(tables, plan, suspects));
+      // With a quota, each row is also deleted from its staging table.
+      const counted = this.#counted(report, requests.hasQuota ? 2 : 1);
+      return await this.#commit(plan, counted, (suspects) => this.#addCopies(tables, plan, suspects));
     } catch (error) {
       requests.clear();
       for (const { name } of tables) requests.add(`DROP TABLE IF EXISTS ${name}`);
       await requests.send(true).catch(() => null);
       throw error;
     }
+  }
+
+  /** Prepares a report for the count of the stored rows, and says what that count can't tell. */
+  #counted(report: ImportReport, changesPerRow: number): ImportReport {
+    const { isView, replacesRows } = this.#references;
+    const noted = (warning: string): ImportReport => ({ ...report, warnings: [...report.warnings, warning] });
+    if (isView) return noted("This is a view, so the count is that of the rows that its trigger has received.");
+    const replacing =
+      "The table declares ON CONFLICT REPLACE, so the count includes rows that later ones have replaced.";
+    return { ...(replacesRows ? noted(replacing) : report), expectedChanges: report.rows * changesPerRow };
   }
 
   #insertOf(plan: Plan): string {
@@ -212,11 +229,12 @@ export class TableWriter {
   }
 
   /** Sends the added statements. After a failure it reruns the rows without committing, to narrow the error down to one line. */
-  async #commit({ table, creation }: Target, report: string, addRows: AddRows): Promise<void> {
-    let failure = await this.#requests.commit(report);
-    if (failure?.message.endsWith(missingParent) && this.#references.takesAnyOrder)
-      failure = await this.#commitInAnyOrder(table, report, addRows);
-    if (failure === null) return;
+  async #commit({ table, creation }: Target, report: ImportReport, addRows: AddRows): Promise<string> {
+    let end = await this.#requests.commit(report);
+    if (!end.ok && end.error.message.endsWith(missingParent) && this.#references.takesAnyOrder)
+      end = await this.#commitInAnyOrder(table, report, addRows);
+    if (end.ok) return end.value;
+    let failure = end.error;
     while (failure.span !== null && failure.span[0] < failure.span[1] && isAboutRow(failure)) {
       const suspects: Span = failure.span;
       const closer: RefusedStatement | null = await (async () => {
@@ -236,7 +254,11 @@ export class TableWriter {
    * Stores the rows without foreign keys, and then checks that the table has no more orphans than before. Deferring the keys instead would
    * scan the table for each row.
    */
-  async #commitInAnyOrder(table: string, report: string, addRows: AddRows): Promise<RefusedStatement | null> {
+  async #commitInAnyOrder(
+    table: string,
+    report: ImportReport,
+    addRows: AddRows,
+  ): Promise<Outcome<string, RefusedStatement>> {
     const requests = this.#requests;
     const orphans = `pragma_foreign_key_check(${literal(table)})`;
     const [[before = "0"] = []] = await requests.read(`SELECT CAST(count(*) AS TEXT) FROM ${orphans}`);
@@ -244,10 +266,9 @@ export class TableWriter {
     await addRows(null);
     // The overflow of the smallest integer is an error, which undoes the transaction.
     requests.add(`SELECT abs(-9223372036854775807 - (count(*) > ${before})) FROM ${orphans}`);
-    const failure = await requests.commit(report);
-    return failure?.span === null && failure.message.endsWith("integer overflow")
-      ? { span: null, message: missingParent }
-      : failure;
+    const end = await requests.commit(report);
+    const hasOrphans = !end.ok && end.error.span === null && end.error.message.endsWith("integer overflow");
+    return hasOrphans ? failed({ span: null, message: missingParent }) : end;
   }
 }
 
