@@ -15,6 +15,7 @@ const formats: readonly (readonly [start: RegExp, error: string])[] = [
   [/^.{514}7573746172(?:00|202000)/, packed("a tar archive")],
   [/^377f068[23]/, companion("write-ahead log (-wal)")],
   [/^d9d505f920a163d7/, companion("rollback journal (-journal)")],
+  [/^5047444d5001/, "the file is an archive of pg_dump. Export its tables from PostgreSQL as CSV, and import those"],
   [/^255044462d/, "the file is a PDF document. Send the data that it was made from"],
 ];
 /** A tar archive has its magic string after the first file's name. */

@@ -1,6 +1,15 @@
 /** Routes for the database as a whole: backups, loads and checkpoints. */
 
-import { done, failed, foreignFileError, isBytes, messageOf, type Outcome, protocolTexts } from "../../base/mod.ts";
+import {
+  done,
+  failed,
+  foreignFileError,
+  isBinary,
+  isBytes,
+  messageOf,
+  type Outcome,
+  protocolTexts,
+} from "../../base/mod.ts";
 import { gzip, peek, reported } from "../../base/streams/mod.ts";
 import { choiceOf, kindOf, splitLoadWarning, unavailable, utf16Of } from "../../sql/results/mod.ts";
 import {
@@ -89,6 +98,16 @@ function keyRefusal(c: ApiContext): ApiResponse | null {
   return failureResponse({ code: "IDEMPOTENCY_UNSUPPORTED", message });
 }
 
+/** Returns why a file that doesn't begin as a database is no SQL text either, or null. */
+function unloadableError(head: Uint8Array): string | null {
+  const start = decoder.decode(head.subarray(0, 2000));
+  // The strings of valid SQL may have any number of control characters.
+  const isUnreadable = isBinary(start) && start.slice(0, -1).includes("\ufffd") && utf16Of(head) === null;
+  const binary =
+    "the file is binary, but not a SQLite database. If it is encrypted, as by SQLCipher, send a decrypted copy";
+  return foreignFileError(head) ?? (isUnreadable ? binary : null);
+}
+
 /** One byte more than SQLite's magic string. */
 const headBytes = 14;
 
@@ -104,7 +123,7 @@ export const load: ApiHandler = async (c) => {
 async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacked): Promise<Response> {
   const { config, bodyMemory } = c.var;
   const isFile = head.length >= headBytes && beginsAsSqlite(head);
-  const foreign = isFile ? null : foreignFileError(head);
+  const foreign = isFile ? null : unloadableError(head);
   const refusal =
     foreign === null ? (defaultRefusal(c, !isFile) ?? (isFile ? keyRefusal(c) : null)) : textError(400, foreign);
   if (refusal !== null) {
@@ -218,7 +237,7 @@ async function bootFile(c: ApiContext, { head, body }: Unpacked): Promise<Respon
   if (head.length < bootHeadBytes) return send(c, textError(400, `invalid SQLite data: only ${head.length} bytes`));
   if (!beginsAsSqlite(head)) {
     body.cancel().catch(() => undefined);
-    const foreign = foreignFileError(head);
+    const foreign = unloadableError(head);
     return send(c, textError(400, `invalid SQLite data${foreign === null ? "" : `: ${foreign}`}`));
   }
   const reply = await service.boot(body, caller);

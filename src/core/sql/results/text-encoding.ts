@@ -1,5 +1,5 @@
 /** Validates UTF-8 and converts UTF-16. When decoding, each invalid byte counts as one character and becomes one U+FFFD. */
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, encodingOf, failed, type Outcome } from "../../base/mod.ts";
 
 /**
  * Returns the length of the character at `at`, whose first byte is not ASCII: 2 to 4 bytes. Returns 0 for an invalid
@@ -53,30 +53,32 @@ const noWords = new Uint32Array(0);
 /** Returns the length of the UTF-8 byte order mark at the beginning: 3 or 0. */
 export const markLength = (text: Uint8Array): 0 | 3 => (byteOrderMark.every((byte, at) => text[at] === byte) ? 3 : 0);
 
-/**
- * Returns the text in UTF-8, which usually is `text` itself. Converts little-endian UTF-16, which PowerShell writes. The
- * error names the encoding or the first wrong byte.
- */
+/** Returns the text in UTF-8, which usually is `text` itself. Converts UTF-16 that has a byte order mark, as PowerShell writes it. */
 export function toUtf8(text: Uint8Array): Outcome<Uint8Array> {
-  const wrong = firstWrongByte(text);
-  // ASCII characters in UTF-16 are valid UTF-8 with zeros in between.
-  if (wrong < 0 && text[0] !== 0 && text[1] !== 0) return done(text);
-  const utf16 = utf16Of(text);
-  if (utf16 === "UTF-16LE") return fromUtf16(text);
-  return wrong < 0 && utf16 === null ? done(text) : failed(notUtf8(text, wrong));
+  const encoding = encodingOf(text);
+  if (encoding === "utf-8") {
+    const wrong = firstWrongByte(text);
+    // ASCII characters in UTF-16 are valid UTF-8 with zeros in between.
+    return wrong < 0 && utf16Of(text) === null ? done(text) : failed(notUtf8(text, wrong));
+  }
+  try {
+    return done(new TextEncoder().encode(new TextDecoder(encoding, { fatal: true }).decode(text)));
+  } catch {
+    return failed("the text is UTF-16, but damaged");
+  }
 }
 
 /** Returns the error for a text with a wrong byte at `wrong`. */
 export function notUtf8(text: Uint8Array, wrong: number): string {
   const utf16 = utf16Of(text);
-  if (utf16 !== null) return `the text is ${utf16}, not UTF-8`;
+  if (utf16 !== null) return `the text is ${utf16}, not UTF-8. Save it as UTF-8`;
   let line = 1;
   for (let at = text.indexOf(0x0a); at >= 0 && at < wrong; at = text.indexOf(0x0a, at + 1)) line++;
   const byte = (text[wrong] ?? 0).toString(16);
-  return `the text is not UTF-8: byte 0x${byte} in line ${line}, at offset ${wrong}. It may be Latin-1 or Windows-1252`;
+  return `the text is not UTF-8: byte 0x${byte} in line ${line}, at offset ${wrong}. Convert it from its encoding, such as Windows-1252, to UTF-8`;
 }
 
-/** Returns the kind of UTF-16 by its byte order mark, or by the zeros of its first two characters, or null. */
+/** For a refusal, names the kind of UTF-16 by its byte order mark or by the zeros of its first two characters. */
 export function utf16Of(text: Uint8Array): Utf16 | null {
   const [first, second, third, fourth] = text;
   if (first === 0xff && second === 0xfe) return "UTF-16LE";
@@ -110,13 +112,4 @@ function firstWrongByte(text: Uint8Array): number {
     }
   }
   return -1;
-}
-
-/** Converts little-endian UTF-16 with or without a byte order mark. */
-function fromUtf16(text: Uint8Array): Outcome<Uint8Array> {
-  try {
-    return done(new TextEncoder().encode(new TextDecoder("utf-16le", { fatal: true }).decode(text)));
-  } catch {
-    return failed("the text is UTF-16, but damaged");
-  }
 }

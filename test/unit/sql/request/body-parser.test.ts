@@ -159,14 +159,15 @@ describe("the request body parser", () => {
     },
   );
 
-  test("an SQL text body may be UTF-8 or UTF-16LE, and invalid bytes are located at any buffer alignment", () => {
+  test("an SQL text body may be UTF-8, or UTF-16 with a mark, and invalid bytes are located at any buffer alignment", () => {
     const sqlOf = (text: Uint8Array): string => {
       const parsed = parseBody("text", text);
       return parsed.ok ? new TextDecoder().decode([...parsed.value.statements][0]?.sql) : parsed.error;
     };
     const sql = `SELECT 'Köln 🌲'; ${"-- long enough to be read by words\n".repeat(9)}`;
-    for (const text of [bytes(sql), utf16(sql), utf16(`\ufeff${sql}`)]) expect(sqlOf(text)).toBe(sql);
-    expect(sqlOf(utf16(sql.repeat(20_000)))).toBe(sql.repeat(20_000));
+    const marked = utf16(`\ufeff${sql}`);
+    for (const text of [bytes(sql), marked, Buffer.from(marked).swap16()]) expect(sqlOf(text)).toBe(sql);
+    expect(sqlOf(utf16(`\ufeff${sql.repeat(20_000)}`))).toBe(sql.repeat(20_000));
     for (let offset = 0; offset < 8; offset++) {
       for (const at of [40, 41, 42, 43, 150, bytes(sql).length - 1]) {
         const text = bytes(" ".repeat(offset), sql).subarray(offset);
@@ -176,8 +177,9 @@ describe("the request body parser", () => {
         expect(sqlOf(text)).toContain(`byte 0xf6 in line ${lines}, at offset ${at}`);
       }
     }
-    expect(sqlOf(utf16("SELECT").reverse())).toBe("the text is UTF-16BE, not UTF-8");
-    expect(sqlOf(utf16("SELECT \ud800 1"))).toBe("the text is UTF-16, but damaged");
+    expect(sqlOf(utf16("SELECT").reverse())).toBe("the text is UTF-16BE, not UTF-8. Save it as UTF-8");
+    expect(sqlOf(utf16(sql))).toBe("the text is UTF-16LE, not UTF-8. Save it as UTF-8");
+    expect(sqlOf(utf16("\ufeffSELECT \ud800 1"))).toBe("the text is UTF-16, but damaged");
   });
 
   test("the request body parser rejects deeply nested arrays without overflowing the stack", () => {
