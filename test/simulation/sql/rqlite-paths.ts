@@ -5,7 +5,7 @@ import { textOf } from "./cluster.ts";
 import { dropsStatistics, goesOnAfterErrors, onlySkipsRows } from "./differences.ts";
 import { endless } from "./events.ts";
 import { mayGoOn, runAsRequest } from "./own-transaction.ts";
-import type { PlainConnection } from "./plain-sqlite.ts";
+import { fileOf, type PlainConnection, putFile } from "./plain-sqlite.ts";
 import { isLateCheck, missingValue } from "./statements.ts";
 import { type Feature, mixed, type Path, type Step, several, withSavepoints, withTransactions } from "./step.ts";
 import { urlOf, type World } from "./world.ts";
@@ -128,11 +128,10 @@ async function queue(world: World, step: Step, rng: Rng): Promise<void> {
   }
 }
 
-/** Sends all statements in one string, which ends at its first error. */
+/** Sends all statements in one string, which ends at its first error. A load then undoes them all. */
 async function script(world: World, step: Step, rng: Rng): Promise<void> {
   const { database } = step;
   const sqls = step.sqls.filter((sql) => !isLateCheck(sql));
-  using plain = world.plain(database, "rqlite");
   // As in rqlite, a string of reads runs only its last one.
   if (sqls.every(isRead)) return;
   const all = [...(rng.chance(0.4) ? ["BEGIN", ...sqls, "COMMIT"] : sqls), "SELECT count(*) AS n FROM log"];
@@ -148,7 +147,12 @@ async function script(world: World, step: Step, rng: Rng): Promise<void> {
     urlOf(route, database),
     route === "/db/load" ? Buffer.from(text) : [text],
   );
-  const expected = plain.runUntilError(all);
+  const before = route === "/db/load" ? fileOf(database) : null;
+  const expected = (() => {
+    using plain = world.plain(database, "rqlite");
+    return plain.runUntilError(all);
+  })();
+  if (before !== null && expected.some(hasFailed)) putFile(database, before);
   world.compareOutcome(outcome, expected);
   if (outcome.columns !== undefined) world.compare([outcome], expected.slice(-1));
 }

@@ -41,6 +41,8 @@ const tokensMax = 64;
 /** Errors of virtual tables that only this build can't use. */
 const notAvailable = /no such (?:module|tokenizer)/;
 
+const constraintIndex = "object name reserved for internal use: sqlite_autoindex_";
+
 const violations = "SELECT count(*) FROM pragma_foreign_key_check";
 
 const abandoned = "ROLLBACK; -- due to errors";
@@ -58,6 +60,8 @@ export class DumpLoad {
   readonly #connection: SqlConnection;
   /** Names of the virtual tables that were added. */
   readonly #added = new Set<string>();
+  /** Adminer defines a view as a table at first, and lists the view's triggers with that table. They wait for the end. */
+  readonly #viewTriggers: string[] = [];
   /** Number of rows that broke a foreign key before the load. Null unless the check is left to `finish`. */
   #violationsBefore: number | null = null;
   #replacesAll = false;
@@ -114,6 +118,10 @@ export class DumpLoad {
   /** Ends the load, outside of a transaction. Returns an error if the database is inconsistent; the caller must then roll back. */
   finish(): string | null {
     const connection = this.#connection;
+    for (const trigger of this.#viewTriggers) {
+      const created = untrustedColumn(connection, trigger);
+      if (!created.ok) return created.error.message;
+    }
     if (this.#violationsBefore !== null) {
       const after = untrustedColumn(connection, violations);
       if (!after.ok) return after.error.message;
@@ -149,10 +157,16 @@ export class DumpLoad {
       this.#added.add(name);
       return connection.runOnSchema(statement);
     }
+    if (refusal.message.startsWith("cannot create INSTEAD OF trigger on table"))
+      return done(this.#viewTriggers.push(statement));
+    // Adminer puts MySQL's `DELIMITER ;;` and `DELIMITER ;` around triggers, and lists the indexes that UNIQUE constraints create.
+    if (code === "delimiter" || refusal.message.startsWith(constraintIndex)) return done(null);
     // The `.schema` of a backup lists quolite's own tables, which it creates when it needs them.
     if (ownTableContents.has(createdTable.exec(code)?.[1] ?? "")) return done(null);
     if (refusal.message === "table quolite_leases already exists") return this.#emptyLeases(refusal);
-    if (refusal.message === `table ${migrationsTable} already exists`) return this.#emptyMigrations();
+    // The hidden table outlives the others.
+    if (refusal.message === `table ${migrationsTable} already exists`)
+      return untrustedColumn(connection, `DELETE FROM main.${migrationsTable}`);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);
     // `sqlite3` 3.52 and 3.53 write an infinite number as `Inf`, and libSQL as `inf`. Before VALUES, that is a name.
     const infinity = /^no such column: ([Ii]nf)$/.exec(refusal.message)?.[1];
@@ -178,12 +192,6 @@ export class DumpLoad {
     const emptied = untrustedColumn(connection, "DELETE FROM quolite_leases");
     connection.settings.setTriggers(true);
     return emptied;
-  }
-
-  /** The hidden table outlives the others. It keeps its rows outside of a transaction, where a later error would not bring them back. */
-  #emptyMigrations(): Outcome<unknown, SqlError> {
-    if (!this.#connection.inTransaction) return done(null);
-    return untrustedColumn(this.#connection, `DELETE FROM main.${migrationsTable}`);
   }
 
   /** Whether a virtual table has already run this exact CREATE TABLE for a shadow table, which `.schema` lists anyway. */

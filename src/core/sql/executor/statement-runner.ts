@@ -326,7 +326,7 @@ function withHistory(
   return { ...outcome, result: { ...result, body: withLoadWarning(result.body, followed.value) } };
 }
 
-/** Loads SQL text, such as a `sqlite3` dump, and verifies that the database is consistent afterwards. */
+/** Loads all of a SQL text, such as a `sqlite3` dump, or nothing. Verifies that the database is consistent afterwards. */
 function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: RunLimit): GroupRunResult {
   const { connection, context } = scope;
   const { response } = context;
@@ -340,6 +340,8 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   context.dumpLoad = null;
   scope.mayHaveChanged ||= dumpLoad.hasRun;
   if (outcome.type !== "done") return outcome;
+  if (response.firstError !== null || (outcome.result.type === "json" && outcome.result.failure !== null))
+    return { ...outcome, type: "undone" };
   const counters = connection.counters();
   context.setLimit(limit);
   const problem = dumpLoad.finish() ?? (keepLeases(connection, leases, true) && keepLeases(connection, leases, false));
@@ -347,8 +349,6 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   context.setLimit(null);
   connection.restoreCounters(counters);
   if (isStopped) return { type: "stopped" };
-  // The load's own error takes precedence.
-  if (response.firstError !== null) return problem === null ? outcome : { ...outcome, type: "undone" };
   const error =
     problem ??
     Array.from(body.statements, ({ sql }) => abandonedDump(sql)).find((found) => found !== null) ??

@@ -43,6 +43,11 @@ test("db=(default) is refused wherever it would reach other databases, or be ign
 test.each([
   ["CREATE TABLE a(error); INSERT INTO a VALUES('\"error\":') RETURNING error", /^200 /],
   ["BEGIN; DELETE FROM own; CREATE TABLE own(a); COMMIT;", /^400 {"results":\[{"error":"table own already exists"}]}$/],
+  ["DROP TABLE own; CREATE TABLE own(a INT) ENGINE=InnoDB;", /^400 .*"error":/],
+  ["DELETE FROM own; BEGIN; SELECT 1;", /^400 .*"error":"transaction left open/],
+  ["DELETE FROM own; CREATE TRIGGER t INSTEAD OF INSERT ON own BEGIN SELECT 1; END", /^400 .*cannot create INSTEAD OF/],
+  ["DELETE FROM own;\nDELIMITER $$\n", /^400 .*DELIMITER/],
+  [`SELECT '${"\x01".repeat(50)}';`, /^200 /],
   ["BEGIN; DELETE FROM own;", /^400 .*"error":"transaction left open/],
   ["DELETE FROM own;\0\0\0\0INSERT INTO own VALUES(1);", /^400 .*NUL at byte 16/],
   ["\0\0\0\0", /^400 .*NUL at byte 0/],
@@ -53,4 +58,48 @@ test.each([
   const { ask } = await startNode();
   expect(await ask("/db/load", { method: "POST", body })).toMatch(answer);
   expect(await ask("/db/backup?fmt=sql")).toMatch(whole);
+});
+
+test.each(["\n", "\r\n"])("a dump by Adminer loads whole, also over itself, with %j as its line end", async (end) => {
+  const { db, ask } = await startNode();
+  const body = `-- Adminer 6.3.5 SQLite 3.46.1 dump
+
+DROP TABLE IF EXISTS "books";
+CREATE TABLE "books" ("id" integer NOT NULL PRIMARY KEY, "title" text UNIQUE);
+
+CREATE UNIQUE INDEX "sqlite_autoindex_books_1" ON "books" ("title");
+
+INSERT INTO "books" ("id", "title") VALUES (1,\t'DELIMITER ;;');
+
+DELIMITER ;;
+CREATE TRIGGER "added" AFTER INSERT ON "books" BEGIN INSERT INTO log VALUES(new.title); END;;
+CREATE TRIGGER "removed" AFTER DELETE ON "books" BEGIN DELETE FROM log; SELECT 1; END;;
+
+DELIMITER ;
+
+DROP VIEW IF EXISTS "catalog";
+CREATE TABLE "catalog" ("title" text);
+
+DELIMITER ;;
+CREATE TRIGGER "listed" INSTEAD OF INSERT ON "catalog" BEGIN INSERT INTO books(title) VALUES(new.title); END;;
+
+DELIMITER ;
+
+DROP TABLE IF EXISTS "log";
+CREATE TABLE "log" ("line" text);
+
+DROP TABLE IF EXISTS "catalog";
+CREATE VIEW "catalog" AS SELECT title FROM books;
+
+-- 2027-01-05 10:00:00 UTC
+`.replaceAll("\n", end);
+  for (const _ of ["first", "again"]) {
+    expect(await ask("/db/load", { method: "POST", body })).toMatch(/^200 /);
+    await db.exec("INSERT INTO catalog VALUES('Tides')");
+    expect(await db.query("SELECT title FROM books ORDER BY id")).toEqual([
+      { title: "DELIMITER ;;" },
+      { title: "Tides" },
+    ]);
+    expect(await db.query("SELECT line FROM log")).toEqual([{ line: "Tides" }]);
+  }
 });
