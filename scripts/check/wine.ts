@@ -90,7 +90,7 @@ const checkShell = (): Promise<void> =>
     ];
     const input = lines.map((line) => `${line}\r\n`).join("");
     const { code, out, error } = await wine.run([...launcher, binary, "sql", "-p", String(port)], input);
-    assert.deepEqual({ code, error }, { code: 0, error: "" }, out + error);
+    assert.deepEqual({ code, error }, { code: 0, error: "1 row affected\n".repeat(2) }, out + error);
     assert.match(out, /Zoë,declan/);
     assert.match(readFileSync(join(wine.driveC, "dümp.sql"), "utf8"), /'Zoë'/);
     assert.equal(await queryNumber(url, "SELECT count(*) FROM foo"), 2);

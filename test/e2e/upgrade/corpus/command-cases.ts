@@ -192,11 +192,11 @@ const scripts: readonly Script[] = [
       "INSERT INTO foo VALUES(1, 'Köln, \"am\" Rhein', 1.5, x'00ff'), (2, NULL, 2, NULL), (3, 'gone', 0, NULL);",
       "DELETE FROM foo",
       "WHERE id = 3;",
-      "SELEC 1;",
       "CREATE TRIGGER noted AFTER DELETE ON foo BEGIN",
       "  SELECT 1;",
       "END;",
       select,
+      "SELEC 1;",
     ],
   },
   { name: "modes", input: modes.flatMap((mode) => [`.mode ${mode}`, select]) },
@@ -263,7 +263,7 @@ const namedScripts: readonly Script[] = [
 
 /** These run last, so that they change no response that an earlier release has recorded. */
 const lastScripts: readonly Script[] = [
-  { name: ".activity, .cancel and .top", input: [".activity", ".cancel none", ".top reset", ".top", ".top db"] },
+  { name: ".activity, .cancel and .top", input: [".activity", ".top reset", ".top", ".top db", ".cancel none"] },
   {
     name: "statements that are split as in sqlite3",
     input: [
