@@ -4,7 +4,7 @@
  */
 import { codeOf, tokensOf, wordOf } from "../../sql/words/mod.ts";
 import { changesRows, statementsOf } from "./statement-text.ts";
-import { isNumber, isObject, type Json } from "./verbatim-json.ts";
+import { digitsOf, isObject, type Json } from "./verbatim-json.ts";
 
 /** Spares almost all statements from being split into tokens. */
 const mayReadRowId = (sql: string): boolean => sql.toLowerCase().includes("last_insert_rowid");
@@ -47,9 +47,8 @@ export class CarriedRowId {
   }
 
   noteResult(result: Json, text: string): void {
-    if (!isObject(result)) return;
-    const { last_insert_id: rowId = null, columns } = result;
-    if (isNumber(rowId)) this.#rowId = rowId["#number"];
-    else if (columns !== undefined && changesRows(text) && codeOf(text).includes(" into ")) this.#rowId = null;
+    const hasRows = isObject(result) && result.columns !== undefined;
+    const isReturningInsert = hasRows && changesRows(text) && codeOf(text).includes(" into ");
+    this.#rowId = digitsOf(result, "last_insert_id") ?? (isReturningInsert ? null : this.#rowId);
   }
 }

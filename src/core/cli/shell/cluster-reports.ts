@@ -1,10 +1,7 @@
-/** Fetches and prints the lists that a node collects from all members. */
-import type { ApiRequest } from "./api-client.ts";
+/** Prints the lists that a node collects from all members. */
 import { visible } from "./result-text.ts";
-import { CommandError, type Session } from "./session.ts";
+import type { Session } from "./session.ts";
 import type { Json } from "./verbatim-json.ts";
-
-export const nodeTooOld = "the node runs a version of quolite that is too old for this command";
 
 export interface NodeStatus {
   readonly id: string;
@@ -13,16 +10,6 @@ export interface NodeStatus {
   readonly writer_stalled_ms?: number;
   readonly omitted?: number;
 }
-
-export async function ask<Answer>(session: Session, method: ApiRequest["method"], path: string): Promise<Answer> {
-  const { status, line, text } = await session.ask({ method, path });
-  if (status === 200) return JSON.parse(text);
-  if (status === 404 && !text.startsWith("no such")) throw new CommandError(nodeTooOld);
-  throw new CommandError(visible(`server responded with ${line}: ${text.trim()}`));
-}
-
-/** People end commands with a semicolon out of habit. */
-export const withoutSemicolon = (argument: string): string => argument.replace(/\s*;$/, "");
 
 /** Other users have written the texts, so control characters are escaped in every mode. */
 function cellOf(value: string | number | boolean | null): Json {

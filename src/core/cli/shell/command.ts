@@ -1,3 +1,5 @@
+import type { ApiRequest } from "./api-client.ts";
+import { visible } from "./result-text.ts";
 import { CommandError, type Session } from "./session.ts";
 
 /** A dot command. */
@@ -20,18 +22,37 @@ export function needed(argument: string, what: string): string {
 /** Returns a path without the quotes that may surround it. */
 export const unquoted = (argument: string): string => argument.replace(/^(["'])(.*)\1$/, "$2");
 
-/** Like `unquoted`, but finds an existing file with quotes in its name, which the same command created in earlier releases. */
-export const pathOf = ({ files }: Session, argument: string): string =>
-  unquoted(argument) === argument || files.exists(argument) ? argument : unquoted(argument);
+/** People end commands with a semicolon out of habit. */
+export const withoutSemicolon = (argument: string): string => argument.replace(/\s*;$/, "");
 
 /** Parses `FILE [TABLE,…]`. As in rqlite, only a plain space separates words, so names may contain other white space. */
-export function dumpArguments(session: Session, argument: string): { readonly file: string; readonly tables: string } {
+export function dumpArguments(argument: string): { readonly file: string; readonly tables: string } {
   const [file = "", ...lists] = Array.from(
     argument.matchAll(/("[^"]*"|'[^']*'|[^ ]*)(?: |$)/g),
     (found) => found[1] ?? "",
   );
-  return { file: pathOf(session, file), tables: lists.map(unquoted).filter(Boolean).join() };
+  return { file: unquoted(file), tables: lists.map(unquoted).filter(Boolean).join() };
 }
+
+export const nodeTooOld = "the node runs a version of quolite that is too old for this command";
+
+/** Sends a request that rqlite's shell doesn't have, and returns the JSON of its answer. Throws CommandError and NoResponseError. */
+export async function askJson<Answer>(
+  session: Session,
+  method: ApiRequest["method"],
+  path: string,
+  json?: object,
+): Promise<Answer> {
+  const { status, line, text } = await session.ask({ method, path, ...(json && jsonBody(json)) });
+  if (status < 300) return JSON.parse(text);
+  if (status === 404 && !text.startsWith("no such")) throw new CommandError(nodeTooOld);
+  throw new CommandError(visible(`server responded with ${line}: ${text.trim()}`));
+}
+
+export const jsonBody = (json: object): Pick<ApiRequest, "type" | "body"> => ({
+  type: "application/json",
+  body: new TextEncoder().encode(JSON.stringify(json)),
+});
 
 /** Throws unless the user agrees. */
 export async function confirm(session: Session, question: string): Promise<void> {

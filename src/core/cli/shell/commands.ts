@@ -1,6 +1,6 @@
 import { nearest } from "../../base/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
-import { type Command, confirm, dumpArguments, needed, pathOf, userSchema } from "./command.ts";
+import { type Command, confirm, dumpArguments, jsonBody, needed, unquoted, userSchema } from "./command.ts";
 import { isLooseDump } from "./dump-statements.ts";
 import { incompleteError } from "./loaded-files.ts";
 import { withOwnCommands } from "./own-commands.ts";
@@ -9,7 +9,7 @@ import { readScript } from "./script-file.ts";
 import { type ApiResponse, CommandError, hasResults, levels, readAnswer, type Session, upload } from "./session.ts";
 import { type BackupKind, isSqlite, openInput, openOutput, saveBody, saveText } from "./shell-files.ts";
 import { type Entry, isExit, splitScript } from "./statement-lines.ts";
-import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
+import { digitsOf, isObject, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
 
 const switches = ["blobarray", "changes", "forcewrites", "timer"] as const;
 
@@ -82,17 +82,12 @@ async function restore(session: Session, file: string): Promise<void> {
   if (!hasResults(answer)) throw new CommandError(`server responded with: ${answer.line}: ${answer.text.trim()}`);
   const parsed = parseVerbatim(answer.text);
   const results = listOf(parsed, "results");
-  const error =
-    textOf(parsed, "error") ?? results.map((result) => textOf(result, "error")).find((text) => text !== null);
-  if (error !== undefined && error !== null) {
-    session.fail(`Error: ${error}`);
-    return;
-  }
-  const last = results[results.length - 1];
-  if (isSql && last !== undefined && isObject(last)) {
-    const number = (value: Json = null): string => (isNumber(value) ? value["#number"] : "0");
-    session.say(`last inserted ID: ${number(last.last_insert_id)}`);
-    session.say(`rows affected: ${number(last.rows_affected)}`);
+  const error = [parsed, ...results].map((result) => textOf(result, "error")).find((text) => text !== null);
+  if (error !== undefined) return session.fail(`Error: ${error}`);
+  const last = results.at(-1);
+  if (isSql && last !== undefined) {
+    session.say(`last inserted ID: ${digitsOf(last, "last_insert_id") ?? 0}`);
+    session.say(`rows affected: ${digitsOf(last, "rows_affected") ?? 0}`);
   }
   session.say("Database restored successfully.");
 }
@@ -163,13 +158,13 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "FILE",
     sentence: "Write a backup of the database into a file",
     run: (session, file) =>
-      download(session, "db/backup", needed(pathOf(session, file), "an output file for the backup"), "database"),
+      download(session, "db/backup", needed(unquoted(file), "an output file for the backup"), "database"),
   },
   blobarray: switchOf("blobarray", "Show BLOBs as arrays of bytes"),
   boot: {
     argument: "FILE",
     sentence: "Load a SQLite file into a standalone node",
-    run: (session, file) => boot(session, needed(pathOf(session, file), "an input file to boot with")),
+    run: (session, file) => boot(session, needed(unquoted(file), "an input file to boot with")),
   },
   changes: switchOf("changes", "Show the last inserted ID after writes"),
   consistency: {
@@ -187,7 +182,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "FILE [TABLE,…]",
     sentence: "Write the database, or some tables, as SQL text into a file",
     run(session, argument) {
-      const { file, tables } = dumpArguments(session, argument);
+      const { file, tables } = dumpArguments(argument);
       needed(file, "an output file for the SQL text");
       const only = tables === "" ? "" : `&tables=${encodeURIComponent(tables)}`;
       return download(session, `db/backup?fmt=sql${only}`, file, "dump");
@@ -253,13 +248,13 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   output: {
     argument: "[FILE|stdout]",
     sentence: "Send results to a file",
-    run: (session, file) => session.redirect(file === "" || file === "stdout" ? null : pathOf(session, file)),
+    run: (session, file) => session.redirect(file === "" || file === "stdout" ? null : unquoted(file)),
   },
   quit: { sentence: "Leave", run: () => undefined },
   read: {
     argument: "FILE",
     sentence: "Run the statements and commands of a file",
-    run: (session, file) => read(session, needed(pathOf(session, file), "an input file to read from")),
+    run: (session, file) => read(session, needed(unquoted(file), "an input file to read from")),
   },
   ready: {
     sentence: "Show whether the node is ready",
@@ -272,10 +267,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     sentence: "Merge the log into the checkpoint",
     async run(session) {
       const answer = parseVerbatim((await askFor(session, { method: "POST", path: "reap" })).text);
-      const number = (name: string): string => {
-        const value = isObject(answer) ? (answer[name] ?? null) : null;
-        return isNumber(value) ? value["#number"] : "0";
-      };
+      const number = (name: string): string => digitsOf(answer, name) ?? "0";
       session.say(`snapshots reaped: ${number("snapshots_reaped")}, WALs checkpointed: ${number("wals_checkpointed")}`);
     },
   },
@@ -283,14 +275,14 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "ID",
     sentence: "Remove a node from the cluster",
     async run(session, id) {
-      const body = new TextEncoder().encode(JSON.stringify({ id: needed(id, "the ID of a node") }));
-      await askFor(session, { method: "DELETE", path: "remove", type: "application/json", body }, ":");
+      const body = jsonBody({ id: needed(id, "the ID of a node") });
+      await askFor(session, { method: "DELETE", path: "remove", ...body }, ":");
     },
   },
   restore: {
     argument: "FILE",
     sentence: "Load a SQLite file or SQL text into the cluster",
-    run: (session, file) => restore(session, needed(pathOf(session, file), "an input file to restore from")),
+    run: (session, file) => restore(session, needed(unquoted(file), "an input file to restore from")),
   },
   schema: {
     sentence: "Show the statements that created the tables, indexes, triggers and views",
@@ -323,15 +315,13 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "[ID]",
     sentence: "Let another node lead",
     async run(session, id) {
-      const chosen =
-        id === "" ? {} : { type: "application/json", body: new TextEncoder().encode(JSON.stringify({ id })) };
-      await askFor(session, { method: "POST", path: "leader?wait=true", ...chosen });
+      await askFor(session, { method: "POST", path: "leader?wait=true", ...(id !== "" && jsonBody({ id })) });
     },
   },
   sysdump: {
     argument: "FILE",
     sentence: "Write the state of all nodes into a file",
-    run: (session, file) => dumpSystem(session, needed(pathOf(session, file), "an output file for the sysdump")),
+    run: (session, file) => dumpSystem(session, needed(unquoted(file), "an output file for the sysdump")),
   },
   tables: {
     sentence: "List the tables",

@@ -1,6 +1,6 @@
 import type { GuestRow } from "../../service/mod.ts";
-import { ask, duration, nodeTooOld, noteNodes, printObjects, withoutSemicolon } from "./cluster-reports.ts";
-import { type Command, unquoted } from "./command.ts";
+import { duration, noteNodes, printObjects } from "./cluster-reports.ts";
+import { askJson, type Command, nodeTooOld, unquoted, withoutSemicolon } from "./command.ts";
 import { CommandError } from "./session.ts";
 
 interface Member {
@@ -22,7 +22,7 @@ export const guests: Command = {
   sentence: "List the connected guests of all nodes, or those with TEXT in their name",
   async run(session, argument) {
     const text = unquoted(withoutSemicolon(argument));
-    const { nodes } = await ask<{ nodes: readonly Member[] }>(session, "GET", "nodes?guests&ver=2&timeout=3s");
+    const { nodes } = await askJson<{ nodes: readonly Member[] }>(session, "GET", "nodes?guests&ver=2&timeout=3s");
     if (nodes.some((node) => node.guests === undefined)) throw new CommandError(nodeTooOld);
     const rows = nodes
       .flatMap((node) => node.guests ?? [])

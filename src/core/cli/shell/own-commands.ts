@@ -1,7 +1,16 @@
 import { parentOf, withSlashes } from "../../base/mod.ts";
 import { terminated } from "../../sql/words/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
-import { type Command, confirm, dumpArguments, needed, unquoted, userSchema, wordsOf } from "./command.ts";
+import {
+  type Command,
+  confirm,
+  dumpArguments,
+  needed,
+  unquoted,
+  userSchema,
+  withoutSemicolon,
+  wordsOf,
+} from "./command.ts";
 import { databases, use } from "./database-commands.ts";
 import { guests } from "./guests-command.ts";
 import { importCommand } from "./import-command.ts";
@@ -25,7 +34,7 @@ const listing = (
   argument,
   sentence: rqlite?.sentence ?? "",
   async run(session, given) {
-    const [pattern] = wordsOf(given.replace(/;$/, ""));
+    const [pattern] = wordsOf(withoutSemicolon(given));
     if (pattern === undefined && session.rqliteMode !== null) return rqlite?.run(session, "");
     const like = literal((pattern ?? "%").replaceAll("*", "%"));
     const { values } = await session.query(
@@ -91,7 +100,7 @@ const dump = (rqlite: Command | undefined): Command => ({
   sentence: "Print the database or some tables as SQL text, or write that into a file",
   async run(session, argument) {
     const tables: string[] = [];
-    for (const pattern of wordsOf(argument.replace(/;$/, ""))) {
+    for (const pattern of wordsOf(withoutSemicolon(argument))) {
       const found = await tablesLike(session, pattern);
       tables.push(...found);
       if (found.length > 0) continue;
@@ -99,7 +108,7 @@ const dump = (rqlite: Command | undefined): Command => ({
       const whole = withSlashes(argument, session.environment.os);
       if (/ .*\//.test(whole) && session.files.exists(parentOf(whole)))
         throw new CommandError(`put a path with spaces in quotes: .dump "${argument}"`);
-      const { file } = dumpArguments(session, argument);
+      const { file } = dumpArguments(argument);
       if (session.files.exists(file)) await confirm(session, `Overwrite the file ${file}?`);
       return rqlite?.run(session, argument);
     }

@@ -16,7 +16,7 @@ import { type RunOptions, Script } from "./script.ts";
 import { openInput, openOutput, saveText } from "./shell-files.ts";
 import { changesRows, isWrite, statementsOf } from "./statement-text.ts";
 import { type AnyMode, exactValue, type OutputStyle, tableText } from "./table-text.ts";
-import { isList, isNumber, isObject, type Json, parseVerbatim, textOf } from "./verbatim-json.ts";
+import { digitsOf, isList, isObject, type Json, listOf, parseVerbatim, textOf } from "./verbatim-json.ts";
 
 /** Answers are kept in memory while they are printed. */
 const answerBytesMax = 1024 * 1024 * 1024;
@@ -295,13 +295,13 @@ export class Session {
 
   /** Prints the result of the statements in `sql`. Returns false if it is an error. */
   printResult(result: Json, sql: string): boolean {
-    const { settings } = this;
     const error = textOf(result, "error");
     if (error !== null) {
       this.failResult(error);
       return false;
     }
-    const seconds = isObject(result) && isNumber(result.time ?? null) ? secondsOf(result.time ?? null) : null;
+    const time = digitsOf(result, "time");
+    const seconds = time === null ? null : Number(time).toFixed(6);
     const rows = rowsOf(result);
     // rqlite's shell prints a count for every statement.
     const hasCount = this.environment.isRqlite || statementsOf(sql).some(changesRows);
@@ -312,11 +312,10 @@ export class Session {
       if (seconds !== null) this.#report(`Run Time: ${seconds} seconds`);
       return true;
     }
-    const affected = isObject(result) && isNumber(result.rows_affected ?? null) ? numberOf(result.rows_affected) : 0;
+    const affected = Number(digitsOf(result, "rows_affected"));
     const timing = seconds === null ? "" : ` (${seconds} sec)`;
     this.#report(`${affected} ${affected > 1 ? "rows" : "row"} affected${timing}`);
-    if (settings.changes && isObject(result))
-      this.#report(`last insert ID: ${isNumber(result.last_insert_id ?? null) ? numberOf(result.last_insert_id) : 0}`);
+    if (this.settings.changes) this.#report(`last insert ID: ${digitsOf(result, "last_insert_id") ?? 0}`);
     return true;
   }
 
@@ -360,9 +359,6 @@ export async function readAnswer(response: HttpClientResponse): Promise<ApiRespo
 }
 
 const statusLine = ({ status, statusText }: HttpClientResponse): string => `${status} ${statusText}`.trim();
-const numberOf = (value: Json | undefined): number =>
-  value !== undefined && isNumber(value) ? Number(value["#number"]) : 0;
-const secondsOf = (value: Json): string => numberOf(value).toFixed(6);
 
 /** Whether the body has the results of statements, as it also does after a failed load. */
 export const hasResults = ({ status, text }: ApiResponse): boolean => status === 200 || /^\{\s*"results":/.test(text);
@@ -377,18 +373,17 @@ function resultsOf(answer: ApiResponse): readonly Json[] {
   const parsed = parseVerbatim(text);
   const error = textOf(parsed, "error");
   if (error !== null) throw new CommandError(error);
-  const results = isObject(parsed) ? (parsed.results ?? []) : [];
-  if (!isList(results) || results.length === 0) throw new CommandError("unexpected results length: 0");
+  const results = listOf(parsed, "results");
+  if (results.length === 0) throw new CommandError("unexpected results length: 0");
   return results;
 }
 
 /** Returns null for a write. */
 function rowsOf(result: Json): Rows | null {
   if (!isObject(result) || !isList(result.columns ?? null)) return null;
-  const { columns = [], values = [] } = result;
   return {
-    columns: isList(columns) ? columns.map((name) => (typeof name === "string" ? name : "")) : [],
-    values: isList(values) ? values.flatMap((row) => (isList(row) ? [row] : [])) : [],
+    columns: listOf(result, "columns").map((name) => (typeof name === "string" ? name : "")),
+    values: listOf(result, "values").filter(isList),
   };
 }
 

@@ -1,8 +1,7 @@
 import { tokenPermissions } from "../../auth/mod.ts";
 import { isJsonObject, parseJson } from "../../base/mod.ts";
 import type { TokenInfo } from "../../client/mod.ts";
-import type { ApiRequest } from "./api-client.ts";
-import type { Command } from "./command.ts";
+import { askJson, type Command } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 
 const usage =
@@ -10,12 +9,6 @@ const usage =
 
 /** The JSON of `tables` may contain spaces. */
 const wordPattern = /tables=\{(?:"(?:[^"\\]|\\.)*"|[^"}])*\}\S*|\S+/g;
-
-async function ask<T>(session: Session, request: ApiRequest): Promise<T> {
-  const { status, line, text } = await session.ask(request);
-  if (status >= 300) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
-  return JSON.parse(text);
-}
 
 function lineOf({ name, perms, tables, db, expires, subject, invalid }: TokenInfo): string {
   const options = Object.entries({
@@ -48,7 +41,7 @@ async function list(session: Session, db: string): Promise<void> {
   let text = "";
   for (let after: string | null = ""; after !== null;) {
     const path = `tokens?${new URLSearchParams({ after, ...(db !== "" && { db }) })}`;
-    const page: { tokens: TokenInfo[]; next: string | null } = await ask(session, { method: "GET", path });
+    const page: { tokens: TokenInfo[]; next: string | null } = await askJson(session, "GET", path);
     text += page.tokens.map(lineOf).join("");
     after = page.next;
   }
@@ -69,17 +62,11 @@ export const tokens: Command = {
     if (verb === "list" && perms === undefined) return list(session, name);
     const db = session.client.database ?? undefined;
     if (verb === "drop" && name !== "" && perms === undefined)
-      return ask(session, { method: "DELETE", path: db ? `${path}?${new URLSearchParams({ db })}` : path });
+      return askJson(session, "DELETE", db ? `${path}?${new URLSearchParams({ db })}` : path);
     if (verb !== "create" || perms === undefined) throw new CommandError(usage);
     // Somebody who works in a named database would not expect a token for all databases.
     const given = { perms: perms.split(","), db, ...optionsOf(words) };
-    const body = new TextEncoder().encode(JSON.stringify(given));
-    const { secret } = await ask<{ secret?: string }>(session, {
-      method: "POST",
-      path,
-      type: "application/json",
-      body,
-    });
+    const { secret } = await askJson<{ secret?: string }>(session, "POST", path, given);
     if (secret !== undefined) session.result(`${secret}\n`);
   },
 };

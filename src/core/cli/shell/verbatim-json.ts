@@ -28,6 +28,12 @@ export function textOf(value: Json, name: string): string | null {
   return typeof member === "string" ? member : null;
 }
 
+/** Returns the digits of a member, or null if it is missing or no number. */
+export function digitsOf(value: Json, name: string): string | null {
+  const member = isObject(value) ? (value[name] ?? null) : null;
+  return isNumber(member) ? member["#number"] : null;
+}
+
 /** Returns a member's items. Empty if it is missing or no list. */
 export function listOf(value: Json, name: string): readonly Json[] {
   const member = isObject(value) ? (value[name] ?? null) : null;

@@ -2,8 +2,8 @@
 import type { StatementCost } from "../../client/protocol/mod.ts";
 import type { ActivityRow } from "../../service/mod.ts";
 import { statementSorts } from "../../sql/statistics/mod.ts";
-import { ask, duration, type NodeStatus, noteNodes, printObjects, withoutSemicolon } from "./cluster-reports.ts";
-import { type Command, needed, unquoted, wordsOf } from "./command.ts";
+import { duration, type NodeStatus, noteNodes, printObjects } from "./cluster-reports.ts";
+import { askJson, type Command, needed, unquoted, withoutSemicolon, wordsOf } from "./command.ts";
 import { visible } from "./result-text.ts";
 import { CommandError, type Session } from "./session.ts";
 
@@ -12,7 +12,7 @@ type Report<Lists> = Lists & { readonly nodes: readonly NodeStatus[] };
 const topRowsDefault = 5;
 
 const askActivity = (session: Session): Promise<Report<{ activity: readonly ActivityRow[] }>> =>
-  ask(session, "GET", "activity");
+  askJson(session, "GET", "activity");
 
 const grouped = (count: number): string => String(count).replace(/\B(?=(?:\d{3})+$)/g, ",");
 const databaseOf = (db: string | null): string => (db === null ? "default database" : `database ${db}`);
@@ -65,7 +65,7 @@ export const cancel: Command = {
   choices: async (session) => (await askActivity(session)).activity.map(({ id }) => visible(id)),
   async run(session, argument) {
     const id = needed(unquoted(withoutSemicolon(argument)), "an ID from .activity");
-    await ask(session, "DELETE", `activity/${encodeURIComponent(id)}`);
+    await askJson(session, "DELETE", `activity/${encodeURIComponent(id)}`);
     session.note(`Ended ${visible(id)}.`);
   },
 };
@@ -85,7 +85,7 @@ export const top: Command = {
   async run(session, argument) {
     const words = wordsOf(withoutSemicolon(argument));
     if (words.join() === "reset") {
-      const { nodes } = await ask<Report<object>>(session, "DELETE", "statements");
+      const { nodes } = await askJson<Report<object>>(session, "DELETE", "statements");
       session.note("The statistics of all databases were reset.");
       return noteNodes(session, nodes);
     }
@@ -93,7 +93,11 @@ export const top: Command = {
     for (const word of words) search.set(...topParameter(word));
     const { database } = session.client;
     if (database !== null && !search.has("by")) search.set("db", database);
-    const report = await ask<Report<{ statements: readonly StatementCost[] }>>(session, "GET", `statements?${search}`);
+    const report = await askJson<Report<{ statements: readonly StatementCost[] }>>(
+      session,
+      "GET",
+      `statements?${search}`,
+    );
     printList(session, report.statements, costLines, "No statement has been recorded yet.");
     noteNodes(session, report.nodes);
   },

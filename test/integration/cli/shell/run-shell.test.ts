@@ -455,14 +455,6 @@ test.each([
   }
 });
 
-test(".read still finds a file that 0.2.0 saved with quotes in its name", async () => {
-  const before = process.cwd();
-  process.chdir(dir);
-  onTestFinished(() => process.chdir(before));
-  writeFileSync("'quoted.sql'", "SELECT 6 * 7;");
-  expect(await printed(".read 'quoted.sql'")).toBe("42\n");
-});
-
 test(".read takes the encoding from a byte order mark, and runs nothing of a file that it can't decode", async () => {
   const file = join(dir, "western.sql");
   const script = "SELECT 1;\nSELECT 'Zürich';";
