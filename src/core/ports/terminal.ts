@@ -11,7 +11,7 @@ export interface Terminal {
   readLine(prompt: string): Promise<TerminalInput>;
   /** The next line if it is there already, as after a paste or from a file; else null. */
   readonly nextLine: string | null;
-  /** Whether `readLine` is sure to end without any answer from the shell, because the input is a file or a line has begun. */
+  /** Whether `readLine` is sure to end without any answer from the shell, because a line has begun. */
   readonly isLineUnderway: boolean;
   /** Resolves once there is a next line, or the input has ended. */
   arrival(): Promise<void>;

@@ -7,7 +7,6 @@ import { FileError, type Terminal, type TerminalOptions } from "../../core/ports
  */
 export function pipedLines(
   input: Readable,
-  isFile: boolean,
   output: Pick<Terminal, "isOutputTerminal" | "window">,
   { decode, withLineFeeds }: Pick<TerminalOptions, "decode" | "withLineFeeds">,
 ): Terminal {
@@ -63,7 +62,7 @@ export function pipedLines(
       return lines.at(-1) ?? null;
     },
     get isLineUnderway() {
-      return hasEnded ? fault !== null : isFile || input.readableLength > 0 || partialLine.trim() !== "";
+      return hasEnded ? fault !== null : input.readableLength > 0 || partialLine.trim() !== "";
     },
     arrival,
     async readLine() {

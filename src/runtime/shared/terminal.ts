@@ -79,15 +79,6 @@ function historySearch(
   };
 }
 
-function isInputFile(): boolean {
-  try {
-    return fs.fstatSync(0).isFile();
-  } catch {
-    // Node for Windows can't inspect every kind of pipe, although it can read from it.
-    return false;
-  }
-}
-
 /** The port `Terminal` over `node:readline`. */
 export function openTerminal(options: TerminalOptions): Terminal {
   const { stdin: input, stdout: output, env } = process;
@@ -98,7 +89,7 @@ export function openTerminal(options: TerminalOptions): Terminal {
   const size = (): ReturnType<Terminal["window"]> =>
     output.columns && output.rows ? { columns: output.columns, rows: output.rows } : null;
   if (options.lines !== null) return givenLines([...options.lines], { isOutputTerminal, window: size });
-  if (input.isTTY !== true) return pipedLines(input, isInputFile(), { isOutputTerminal, window: size }, options);
+  if (input.isTTY !== true) return pipedLines(input, { isOutputTerminal, window: size }, options);
   const isInteractive = isOutputTerminal && term !== "" && term !== "dumb";
   const hasPast = isInteractive && historyFile !== null && fs.existsSync(historyFile);
   const past = hasPast ? fs.readFileSync(historyFile, "utf8") : "";

@@ -61,12 +61,6 @@ interface ScriptRunner {
 /** Sends texts in one request, and returns a result for each. */
 type Ask = (texts: readonly string[]) => Promise<readonly Json[]>;
 
-/** SQL that waits to be sent, and where it stands in its script. */
-interface Pending {
-  readonly text: string;
-  readonly place: string | null;
-}
-
 /** A transaction whose end has not come yet. */
 interface Transaction {
   readonly statements: string[];
@@ -84,7 +78,9 @@ export class Script {
   #settings: ReadonlyMap<string, string> = new Map();
   #transaction: Transaction | null = null;
   /** Writes that wait for `flush`. */
-  #writes: Pending[] = [];
+  #writes: string[] = [];
+  /** Where each of them stands in its script. */
+  #places: (string | null)[] = [];
   #writesLength = 0;
   #batchSize = 1;
   /** The first words of the writes so far. The pace of these says nothing about another kind, such as `CREATE INDEX`. */
@@ -117,11 +113,18 @@ export class Script {
   async flush(): Promise<void> {
     const writes = this.#writes;
     if (writes.length === 0) return;
+    const places = this.#places;
     this.#writes = [];
+    this.#places = [];
     this.#writesLength = 0;
-    const { clock } = this.#session.environment;
+    const { bails, environment } = this.#session;
+    const { clock } = environment;
     const startMs = clock.monotonicMs();
-    await (writes.length > 1 && this.#session.bails ? this.#runUntilError(writes) : this.#run(writes));
+    await this.#print(
+      writes,
+      (sent) => (bails && sent.length > 1 ? this.#sendUntilError(sent) : this.#sendList(sent)),
+      places,
+    );
     this.#batchSize = Math.min(batchWritesMax, Math.ceil((writes.length * batchMs) / (clock.monotonicMs() - startMs)));
   }
 
@@ -164,17 +167,14 @@ export class Script {
     }
     const { place } = this.#session;
     const name = settingOf(text)?.name;
-    if (/^(?:begin|savepoint)\b/.test(code))
-      this.#transaction = {
-        statements: [text],
-        savepoint: code.startsWith("savepoint") ? savepointOf(text) : null,
-        place: place && `${place}, or later in its transaction`,
-      };
+    if (/^begin\b/.test(code)) this.#transaction = { statements: [text], savepoint: null, place };
+    else if (code.startsWith("savepoint "))
+      this.#transaction = { statements: [text], savepoint: savepointOf(text), place };
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({}, text);
-    } else if (definesOwnTable(text, code)) await this.#runText([text], [text], true, place);
-    else if ((await this.#run([{ text, place }])) && /^attach\b/.test(code))
+    } else if (definesOwnTable(text, code)) await this.#runText([text], [text], true);
+    else if ((await this.#print([text], (sent) => this.#sendList(sent))) && /^attach\b/.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
 
@@ -186,13 +186,15 @@ export class Script {
       this.#batchSize = 1;
     }
     if (this.#session.hasBailed) return;
-    this.#writes.push({ text, place: this.#session.place });
+    this.#writes.push(text);
+    this.#places.push(this.#session.place);
     this.#writesLength += text.length;
     if (this.#writes.length >= this.#batchSize || this.#writesLength >= batchLengthMax) await this.flush();
   }
 
   /** Runs a transaction, which its first error undoes. */
   async #runTransaction({ statements, savepoint, place }: Transaction, isCommitted: boolean): Promise<void> {
+    this.#session.place = place && `${place}, or later in its transaction`;
     const codes = statements.map(codeOf);
     const dumped = statements.filter((text, at) => needsLoad(text, codes[at] ?? ""));
     const areForeignKeysOff = settingOf(this.#settings.get("foreign_keys") ?? "")?.isOn === false;
@@ -203,50 +205,38 @@ export class Script {
     const listed =
       savepoint !== null && codes.some((code) => /^rollback\b/.test(code)) ? statements : statements.slice(1, -1);
     const isDone = isList
-      ? await this.#run(
-          listed.map((text) => ({ text, place })),
-          { isTransaction: true },
-        )
-      : await this.#runText(statements, dumped, isDump, place);
+      ? await this.#print(listed, (sent) => this.#sendList(sent, { isTransaction: true }))
+      : await this.#runText(statements, dumped, isDump);
     if (isDone === false || (isDone === true && !isCommitted)) this.#session.note("The transaction was rolled back.");
   }
 
-  /** Sends statements as a list, and prints each result. Returns the same as `#print`. */
-  #run(statements: readonly Pending[], options: RunOptions = {}): Promise<boolean | null> {
+  /** Sends statements as a list, which has a result for each. */
+  async #sendList(statements: readonly string[], options: RunOptions = {}): Promise<readonly Json[]> {
     const session = this.#session;
     // In a request with nothing but PRAGMAs, the shell's `foreign_keys` would last for other clients too.
-    const needsFiller = this.#settings.has("foreign_keys") && /^pragma\b/.test(codeOf(statements[0]?.text ?? ""));
+    const needsFiller = this.#settings.has("foreign_keys") && /^pragma\b/.test(codeOf(statements[0] ?? ""));
     const settings = [...this.#settings.values(), ...(needsFiller ? ["SELECT 1"] : [])];
     const endpoint = session.settings.forcewrites ? "execute" : "request";
-    return this.#print(statements, async (sent) =>
-      (await session.run(endpoint, [...settings, ...sent], options)).slice(settings.length),
-    );
+    return (await session.run(endpoint, [...settings, ...statements], options)).slice(settings.length);
   }
 
   /**
    * Sends writes as a list that ends at its first error, although each commits by itself. A node stops only in a request with
    * `transaction`, so the list ends that transaction at once, and finally begins an empty one for the node to commit.
    */
-  #runUntilError(writes: readonly Pending[]): Promise<boolean | null> {
+  async #sendUntilError(writes: readonly string[]): Promise<readonly Json[]> {
     const opening = ["COMMIT", ...this.#settings.values()];
-    return this.#print(writes, async (sent) => {
-      const results = await this.#session.run("execute", [...opening, ...sent, "BEGIN"], { isTransaction: true });
-      // An error in the opening is the last result, and counts for the first write.
-      return results.slice(Math.min(opening.length, results.length - 1), opening.length + sent.length);
-    });
+    const results = await this.#session.run("execute", [...opening, ...writes, "BEGIN"], { isTransaction: true });
+    // An error in the opening is the last result, and counts for the first write.
+    return results.slice(Math.min(opening.length, results.length - 1), opening.length + writes.length);
   }
 
   /** Sends statements as one text, which ends at its first error. It is a load if some of them are `dumped`. Returns the same as `#print`. */
-  #runText(
-    statements: readonly string[],
-    dumped: readonly string[],
-    isDump: boolean,
-    place: string | null,
-  ): Promise<boolean | null> {
+  #runText(statements: readonly string[], dumped: readonly string[], isDump: boolean): Promise<boolean | null> {
     const session = this.#session;
     // A statement may end with a comment.
     const text = [...this.#settings.values(), ...statements].join("\n;");
-    return this.#print([{ text, place }], async (sent) => {
+    return this.#print([text], async (sent) => {
       if (!dumped.every(insertsStatistics)) return session.run("load", sent);
       const loaded = dumped.length > 0 ? await session.tryLoad(sent) : null;
       return loaded ?? session.run("execute", sent, { isDump });
@@ -265,19 +255,18 @@ export class Script {
     return results;
   }
 
-  /** Returns whether all statements have worked, or null if the request has failed as a whole. */
-  async #print(statements: readonly Pending[], ask: Ask): Promise<boolean | null> {
+  /** Prints the results. Returns whether all statements have worked, or null if the request has failed as a whole. */
+  async #print(texts: readonly string[], ask: Ask, places = [this.#session.place]): Promise<boolean | null> {
     const session = this.#session;
     const { place } = session;
-    const texts = statements.map(({ text }) => text);
     try {
       const outcomes = (await this.#askWithRowId(texts, ask)).map((result, at) => {
-        session.place = statements[at]?.place ?? null;
+        session.place = places[at] ?? place;
         return session.printResult(result, texts[at] ?? "");
       });
       return outcomes.every(Boolean);
     } catch (error) {
-      session.place = [...new Set([statements[0]?.place, statements.at(-1)?.place])].join(" to ") || null;
+      session.place = [...new Set([places[0], places.at(-1)])].join(" to ") || null;
       session.sayError(error);
       return null;
     } finally {

@@ -3,8 +3,7 @@ import { literal, quoted, textOf, type Value } from "../../tabular/writing/mod.t
 import { displayWidth, modes, type Rows, rowsText, visible } from "./result-text.ts";
 import { goText, isNumber, isObject, type Json } from "./verbatim-json.ts";
 
-const ownModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote"] as const;
-export const allModes = [...ownModes, ...modes] as const;
+export const allModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote", ...modes] as const;
 export type AnyMode = (typeof allModes)[number];
 
 /** Settings for results that rqlite's shell lacks. Null: as the mode has it. */

@@ -130,7 +130,7 @@ test("after .bail off a script goes on, and still exits with 1", async () => {
 test.each([
   [["SELECT 1;", ".backup /missing/file", "SELECT 2;"], /^ERR! .*\(line 2\)\n$/],
   [["SELECT 1;", ".exit 1", "SELECT 2;"], /^ERR! .exit and .quit take no argument/],
-  [["SELECT 1;", "", "BEGIN;", "SELECT 2;"], /^Error: the transaction has no COMMIT.*\(line 3, /],
+  [["SELECT 1;", "", "BEGIN;", "SELECT 2;"], /^Error: the transaction has no COMMIT.*\(line 3\)/],
   [["SELECT 1;", "BEGIN;", "SELECT no;", "COMMIT;", "SELECT 2;"], /^Error: no such column: no \(line 2, or later/],
 ])("the script %j fails", async (input, error) => {
   expect(await run([], { input })).toEqual({ code: 1, out: "1\n", error: expect.stringMatching(error) });

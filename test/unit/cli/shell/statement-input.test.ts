@@ -18,9 +18,9 @@ class Pipe {
   readonly #stream = new PassThrough();
   readonly #reading: Promise<void>;
 
-  constructor({ isFile = false, isRqlite = false } = {}) {
+  constructor({ isRqlite = false } = {}) {
     const output = { isOutputTerminal: false, window: () => null };
-    const terminal = pipedLines(this.#stream, isFile, output, { decode: scriptDecoder(), withLineFeeds });
+    const terminal = pipedLines(this.#stream, output, { decode: scriptDecoder(), withLineFeeds });
     this.#reading = this.#read(new StatementInput(this.#time, terminal, isRqlite)).catch((error: Error) => {
       this.error = error.message;
     });
@@ -124,13 +124,6 @@ test.each([
   await pipe.write(first, hourMs);
   await pipe.write(rest, 0);
   expect(await pipe.end()).toEqual(["SELECT 0", first + rest]);
-});
-
-test("silence ends nothing in a file", async () => {
-  const pipe = new Pipe({ isFile: true });
-  await pipe.write("SELECT * FROM t\n", hourMs);
-  await pipe.write("WHERE a;", 0);
-  expect(await pipe.end()).toEqual(["SELECT * FROM t\nWHERE a;"]);
 });
 
 test("a write without a semicolon ends with the next statement, or with the input", async () => {
