@@ -462,7 +462,7 @@ test(".read takes the encoding from a byte order mark, and runs nothing of a fil
   expect(await printed(`.read ${file}`)).toBe("1\nZürich\n");
   for (const [encoding, error] of [
     ["latin1", /western\.sql: line 2 is not valid UTF-8: save/],
-    ["utf16le", /line 1 has a NUL byte, as in UTF-16 without a byte order mark/],
+    ["utf16le", /line 1 has a NUL byte.* UTF-16 without a byte order mark/],
   ] as const) {
     writeFileSync(file, script, encoding);
     expect(await run([`.read ${file}`])).toEqual({ code: 1, out: "", error: expect.stringMatching(error) });
@@ -474,7 +474,7 @@ test(".import needs --encoding for a file that is not Unicode", async () => {
   writeFileSync(file, "id,name\n1,\xcc\xe8\xf0\n", "latin1");
   expect(await run([`.import ${file}`], { node })).toMatchObject({
     code: 1,
-    error: expect.stringContaining("encoding"),
+    error: expect.stringContaining("--encoding"),
   });
   expect((await run([`.import --encoding windows-1251 ${file}`, "SELECT name FROM cities"], { node })).out).toBe(
     "Мир\n",
