@@ -78,7 +78,7 @@ export function choicesOf(query: URLSearchParams): Choices {
     isLossless,
     hasHead: chosen(query, "header", { "": true, true: true, false: false }),
     skip: skipOf(query.get("skip")),
-    footer: chosen(query, "footer", { keep: "keep" } as const),
+    footer: chosen(query, "footer", { keep: "keep", drop: "drop" } as const),
     columns: columnsOf(query.get("columns")),
     dates: chosen(query, "dates", { dmy: "dmy", mdy: "mdy", keep: "keep" } as const),
     encoding: encodingOf(query.get("encoding")),

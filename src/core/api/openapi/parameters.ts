@@ -80,7 +80,7 @@ export const parameters = {
   bom: flag("Begins `fmt=csv` with the byte order mark that Excel needs."),
   decimal: query(choice("point", "comma"), "The decimal mark in CSV."),
   table: needed(query({ ...string, minLength: 1 }, "The table. It is created if it is missing.")),
-  footer: query(string, "`keep` stores last lines that look like totals or notes, which are otherwise left out."),
+  footer: query(choice("keep", "drop"), "Whether last lines that may be a total or notes are stored or left out."),
   header: query(boolean, "Whether the first row has the columns' names."),
   skip: query({ ...upTo(1e9 - 1), minimum: 0 }, "The number of lines, or rows of a sheet, above the table."),
   columns: query(string, 'A JSON array with a name for each column, or null to leave it out: `["day",null]`.'),

@@ -219,8 +219,8 @@ export interface ImportOptions extends CallOptions {
   readonly header?: boolean | undefined;
   /** The number of lines, or rows of a sheet, to skip before the table. */
   readonly skip?: number | undefined;
-  /** Keeps trailing lines that look like totals or notes, which are skipped by default. */
-  readonly footer?: "keep" | undefined;
+  /** Whether last lines that may be a total or notes are stored or left out. */
+  readonly footer?: "keep" | "drop" | undefined;
   /** For each column of the file, the name to store it under, or null to leave it out. */
   readonly columns?: readonly (string | null)[] | undefined;
   /** One character. */

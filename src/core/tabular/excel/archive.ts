@@ -33,13 +33,8 @@ function viewOf(bytes: ArchiveBytes, from: number, length: number): DataView {
 
 const pathIn = (name: DataView): string => new TextDecoder().decode(name).toLowerCase().replaceAll("\\", "/");
 
-/** Yields the content of a file, and then reports its CRC-32. */
-function* unpack(
-  bytes: ArchiveBytes,
-  offset: number,
-  length: number,
-  onEnd: (crc: number) => void,
-): Generator<Uint8Array> {
+/** Yields the content of a file, and then throws if its CRC-32 is not `crc`. Some writers omit that, and write 0. */
+function* unpack(bytes: ArchiveBytes, offset: number, length: number, crc: number): Generator<Uint8Array> {
   const head = viewOf(bytes, offset, 30);
   const start = offset + 30 + head.getUint16(26, true) + head.getUint16(28, true);
   const checksum = Object.assign(new ZipPassThrough(""), { ondata: () => undefined });
@@ -54,15 +49,11 @@ function* unpack(
     if (idleBytes > idleBytesMax) throw new Error("a file is damaged");
     yield chunk;
   }
-  onEnd(checksum.crc >>> 0);
+  if (crc !== 0 && checksum.crc >>> 0 !== crc) throw new Error("a file has a wrong checksum");
 }
 
-/** Reads the central directory at the end of an archive. A file with a wrong checksum is still unpacked, because some writers omit it. */
-export async function archiveOf(
-  bytes: ArchiveBytes,
-  allowance: Allowance,
-  onWrongChecksum: () => void,
-): Promise<Archive> {
+/** Reads the central directory at the end of an archive. */
+export async function archiveOf(bytes: ArchiveBytes, allowance: Allowance): Promise<Archive> {
   const tailStart = Math.max(0, bytes.length - 65_557);
   const tail = viewOf(bytes, tailStart, bytes.length - tailStart);
   let end = tail.byteLength - 22;
@@ -85,8 +76,7 @@ export async function archiveOf(
     const [path, crc] = [pathIn(viewOf(bytes, at + 46, nameBytes)), head.getUint32(16, true)];
     // No checksum covers a name, and without its styles a workbook would seem to have no dates.
     if (path !== pathIn(viewOf(bytes, offset + 30, nameBytes))) throw new Error("the directory is damaged");
-    const check = (found: number): void => (found === crc ? undefined : onWrongChecksum());
-    if (crc !== 0 || head.getUint32(24, true) !== 0) files.set(path, () => unpack(bytes, offset, length, check));
+    if (crc !== 0 || head.getUint32(24, true) !== 0) files.set(path, () => unpack(bytes, offset, length, crc));
     at += 46 + nameBytes + extraBytes + commentBytes;
     await allowance.pause();
   }

@@ -6,20 +6,10 @@ export interface TypedCell {
   readonly type: "INTEGER" | "REAL" | "TEXT" | null;
   readonly text: string;
   readonly raw?: string;
-  readonly loss?: string;
+  readonly isUncomputed?: true;
 }
 
 export type Cell = TypedCell | "";
-
-/** The warnings about cells. Each follows the name of a column, and `{}` stands for the first such cell. */
-export const losses = {
-  error: "has errors such as {}, which become NULL.",
-  noResult: "has formulas without a stored result, which become NULL. Open and save the file in Excel to compute them.",
-  placeholder: "has formulas whose result 0 may be a placeholder. Open and save the file in Excel to compute them.",
-  noDate: "has cells such as {} that are formatted as dates, but are not valid calendar dates.",
-  hiddenDays:
-    "has cells of 24 hours or more that are formatted as a time of day. They become durations or dates, such as {}.",
-};
 
 const dayMs = 86_400_000;
 const epochsMs = { 1900: Date.UTC(1899, 11, 30), 1904: Date.UTC(1904, 0, 1) };
@@ -55,9 +45,7 @@ function serialCell(days: number, { kind, showsFraction }: Section, epoch: Epoch
   const isDuration = kind === "duration" || (kind === "time" && Math.abs(days) < summedDaysMax) || day === 0;
   const text = isDuration ? durationText(ms) : dateText(epochsMs[epoch] + ms + (day > 0 && day < leapDay ? dayMs : 0));
   if (text === null) return null;
-  if (kind === "date" && (day === 0 || day === leapDay))
-    return { type: "TEXT", text: text.replace("02-28", "02-29"), loss: losses.noDate };
-  return kind === "time" && Math.abs(days) >= 1 ? { type: "TEXT", text, loss: losses.hiddenDays } : timeCell(text);
+  return timeCell(day === leapDay ? text.replace("02-28", "02-29") : text);
 }
 
 /** Returns digits as a format such as `00000` or `000-00-0000` shows them, or null if they are an ordinary number. */
@@ -81,7 +69,7 @@ export function numberCell(content: string, format: Format, epoch: Epoch): Cell 
   const plain: TypedCell = { type: isInteger ? "INTEGER" : "REAL", text };
   const section = sectionFor(format, value);
   if (section === undefined || section.kind === "number") return plain;
-  if (section.kind !== "code") return serialCell(value, section, epoch) ?? { ...plain, loss: losses.noDate };
+  if (section.kind !== "code") return serialCell(value, section, epoch) ?? plain;
   const code = isInteger && value >= 0 ? codeText(text, section) : null;
   return code === null ? plain : { type: "TEXT", text: code, raw: text };
 }

@@ -1,7 +1,7 @@
 /** Reads the sheets of an Excel file. */
 
 import { type Allowance, type Archive, type ArchiveBytes, archiveOf } from "./archive.ts";
-import { type Cell, type Epoch, isoCell, losses, numberCell, type TypedCell, textCell } from "./cells.ts";
+import { type Cell, type Epoch, isoCell, numberCell, type TypedCell, textCell } from "./cells.ts";
 import { builtInFormats, type Format, formatOf } from "./number-formats.ts";
 import { decoded, visit } from "./xml.ts";
 
@@ -9,10 +9,6 @@ import { decoded, visit } from "./xml.ts";
 export interface Page {
   readonly name: string;
   readonly isHidden: boolean;
-  /** Whether this sheet, or a part that was read before it, has a wrong checksum. */
-  readonly hasWrongChecksum: boolean;
-  /** Whether the workbook refers to a sheet or a style that it doesn't contain. */
-  readonly lacksParts: boolean;
   lines(): Iterable<{ readonly number: number; readonly fields: readonly Cell[] }>;
 }
 
@@ -24,7 +20,6 @@ interface Book {
   epoch: Epoch;
   /** Whether Excel is told to compute all formulas on opening. Libraries set this, and store 0 as each result. */
   isUncomputed: boolean;
-  lacksParts: boolean;
 }
 
 /** A cell as the XML has it. */
@@ -92,12 +87,14 @@ function cellOf({ attributes: { t: type, s: style }, formula, value, inline }: R
   if (inline !== undefined) return textCell(inline);
   if (value !== undefined && (type === "str" || type === "inlineStr")) return textCell(unescaped(value));
   const content = value?.trim() ?? "";
-  if (content === "") return formula === undefined ? "" : { type: null, text: `=${formula}`, loss: losses.noResult };
-  if (type === "e") return { type: null, text: content, loss: losses.error };
+  const isPlaceholder = content === "" || (book.isUncomputed && content === "0" && type !== "s" && type !== "b");
+  if (formula !== undefined && isPlaceholder) return { type: null, text: `=${formula}`, isUncomputed: true };
+  if (content === "") return "";
+  if (type === "e") return { type: null, text: content };
   if (type === "b") return { type: "INTEGER", text: isTrue(content) ? "1" : "0" };
-  if (book.isUncomputed && formula !== undefined && content === "0" && type !== "s")
-    return { type: "INTEGER", text: content, loss: losses.placeholder };
-  book.lacksParts ||= type !== "s" && Number(style) > 0 && Number(style) >= book.formats.length;
+  // Without its format, a date would seem to be a number.
+  if (type !== "s" && Number(style) > 0 && Number(style) >= book.formats.length)
+    throw new Error(`the style ${style} is missing`);
   const format = book.formats[Number(style ?? 0)] ?? [];
   const cell =
     type === "s" ? book.strings[Number(content)] : (type === "d" ? isoCell : numberCell)(content, format, book.epoch);
@@ -140,11 +137,11 @@ async function rowsOf(chunks: Iterable<Uint8Array>, book: Book, allowance: Allow
       if (cell !== "") store(cell);
     },
   });
-  book.lacksParts ||= !isSheet;
+  if (!isSheet) throw new Error("a sheet is missing");
   return rows;
 }
 
-function pageOf(facts: Omit<Page, "lines" | "lacksParts">, rows: ReadonlyMap<number, readonly Cell[]>) {
+function pageOf(facts: Omit<Page, "lines">, rows: ReadonlyMap<number, readonly Cell[]>): Page {
   const numbers = Uint32Array.from(rows.keys()).sort();
   const width = numbers.reduce((most, number) => Math.max(most, rows.get(number)?.length ?? 0), 0);
   return {
@@ -160,12 +157,11 @@ function pageOf(facts: Omit<Page, "lines" | "lacksParts">, rows: ReadonlyMap<num
 
 /** Returns the sheets that have cells, the visible ones first. */
 export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Promise<readonly Page[]> {
-  let hasWrongChecksum = false;
-  const parts = await archiveOf(bytes, allowance, () => (hasWrongChecksum = true));
+  const parts = await archiveOf(bytes, allowance);
   const roots = [...(await relationsOf(parts, "", allowance)).values()];
   const path = roots.find(({ type }) => type === "officeDocument")?.path ?? "xl/workbook.xml";
   const relations = await relationsOf(parts, path, allowance);
-  const book: Book = { strings: [], formats: [], epoch: 1900, isUncomputed: false, lacksParts: false };
+  const book: Book = { strings: [], formats: [], epoch: 1900, isUncomputed: false };
   const sheets: Readonly<Record<string, string>>[] = [];
   await visit(parts.get(path)?.() ?? [], allowance, {
     open(name, attributes, parent) {
@@ -182,19 +178,17 @@ export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Prom
     const part = parts.get(named) ?? parts.get(`xl/${kind.toLowerCase()}.xml`);
     if (part !== undefined) await read(part(), book, allowance);
   }
-  const pages: Omit<Page, "lacksParts">[] = [];
+  const pages: Page[] = [];
   for (const sheet of sheets) {
     const id = Object.entries(sheet).find(([key]) => /(?:^|:)id$/.test(key))?.[1];
     const relation = relations.get(id ?? "");
     // A module of macros has an empty ID.
-    book.lacksParts ||= relation === undefined && id !== "";
+    if (relation === undefined && id !== "") throw new Error("a sheet is missing");
     // Sheets with a chart, a dialog or macros have no data.
     if (relation?.type !== "worksheet") continue;
     const rows = await rowsOf(parts.get(relation.path)?.() ?? [], book, allowance);
     const isHidden = /hidden/i.test(sheet.state ?? "");
-    if (rows.size > 0) pages.push(pageOf({ name: unescaped(decoded(sheet.name)), isHidden, hasWrongChecksum }, rows));
+    if (rows.size > 0) pages.push(pageOf({ name: unescaped(decoded(sheet.name)), isHidden }, rows));
   }
-  const { lacksParts } = book;
-  if (pages.length === 0 && (lacksParts || hasWrongChecksum)) throw new Error("no sheet is readable");
-  return pages.map((page) => ({ ...page, lacksParts })).sort((a, b) => Number(a.isHidden) - Number(b.isHidden));
+  return pages.sort((a, b) => Number(a.isHidden) - Number(b.isHidden));
 }

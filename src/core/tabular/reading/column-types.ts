@@ -1,402 +1,187 @@
-/** The types of a file's columns, guessed from their texts, and the warnings about the values that a type changes. */
-import { unguarded } from "../writing/mod.ts";
-import { type DateOrder, DateTally } from "./dates.ts";
-import type { Field, TypedField } from "./lines.ts";
-import { isBlobText } from "./lossless.ts";
-import {
-  type DecimalMark,
-  isGroupedCode,
-  isLongFraction,
-  isRounded,
-  mayBeList,
-  mayBeNumber,
-  plainScale,
-  typeOfNumber,
-  type WrittenNumber,
-  writtenNumber,
-} from "./numbers.ts";
-import { Occurrences, Warnings } from "./warnings.ts";
+/**
+ * Decides how a column is stored. Its values are converted only if each has one reading, and loses nothing by it. Otherwise a value is an
+ * obstacle: a column without a type stays text, and a warning names the option that settles it. One that has a type refuses the file.
+ */
+import { affinityOf } from "../writing/mod.ts";
+import type { ColumnTally } from "./column-tally.ts";
+import type { DateOrder } from "./dates.ts";
+import { InvalidFileError } from "./lines.ts";
+import type { DecimalMark } from "./numbers.ts";
+import type { Occurrences } from "./warnings.ts";
 
 export const columnTypes = ["INTEGER", "REAL", "TEXT", "BLOB"] as const;
 export type ColumnType = (typeof columnTypes)[number];
-
-/** Words that stand for a missing number. Among texts they stay: NA is also Namibia. */
-const missing = /^(?:|null|none|nan|n\/?a|#n\/a|\\N|[-–—])$/i;
-
-/** Fast path for most texts: five lowercase letters rule out a number and a missing value, and BLOBs and guards need an apostrophe. */
-const prose = new RegExp(`^${"[^a-z']*[a-z]".repeat(5)}[^']*$`);
-
-/** Returns whether a text is empty, or a word for a missing value. */
-export function isMissing(text: string): boolean {
-  const trimmed = text.trim();
-  return trimmed.length <= 4 && missing.test(trimmed);
-}
-
-/** Returns whether a number may just as well be a code. Some registries write phone numbers as `+1.2025550123`. */
-function mayBeCode(text: string, signs: string, isGrouped: boolean, type: ColumnType): boolean {
-  if (type === "REAL") return /^\+\d{1,3}\.\d{7,}$/.test(text);
-  if (signs === "n") return isGrouped && isGroupedCode(text);
-  return signs !== "-n" && (!isGrouped || /\s|\..*\./.test(text));
-}
-
-/** The values of a column so far, read with one decimal mark. */
-class NumberTally {
-  readonly #mark: DecimalMark;
-  /** The length of the text of each of the first numbers. Two lengths for one number show that the texts differ. */
-  readonly #lengths = new Map<number, number>();
-  readonly #comparedMax: number;
-  #scaleMin = Number.POSITIVE_INFINITY;
-  #paddedScaleMax = 0;
-  #hasFraction = false;
-  readonly #plus = new Occurrences();
-  /** Whether a value is clearly a quantity, so that the doubtful ones are quantities too. */
-  #isProven = false;
-  count = 0;
-  readonly texts = new Occurrences();
-  /** Digits that a number would not keep: those with leading zeros, or beyond 64 bits. */
-  readonly #codes = new Occurrences();
-  /** Numbers that may be codes: `+4930`, `(1)`, `192.168.100.200`. */
-  readonly #doubtful = new Occurrences();
-  readonly #money = new Occurrences();
-  readonly #percents = new Occurrences();
-  readonly #grouped = new Occurrences();
-  /** Integers and fractions whose digits a REAL would change. */
-  readonly #long = new Occurrences();
-  readonly #rounded = new Occurrences();
-  /** Fractions that end in a zero. */
-  readonly #padded = new Occurrences();
-  readonly #merged = new Occurrences();
-
-  constructor(mark: DecimalMark, comparedMax: number) {
-    this.#mark = mark;
-    this.#comparedMax = comparedMax;
-  }
-
-  /** Adds a number that SQL writes with these digits, and with `scale` decimals. */
-  addPlain(digits: string, scale: number, line: number, text = digits): void {
-    if (scale > 0) this.#hasFraction = true;
-    if (digits === text && (scale > 0 || text.charCodeAt(0) === 0x2d || text === "0")) this.#isProven = true;
-    if (scale < this.#scaleMin) this.#scaleMin = scale;
-    if (scale > 0 && digits.charCodeAt(digits.length - 1) === 0x30) {
-      this.#padded.add(line, text);
-      this.#paddedScaleMax = Math.max(this.#paddedScaleMax, scale);
-    }
-    if (this.count++ >= this.#comparedMax || (scale === 0 && digits.length > 15)) return;
-    const value = Number(digits.replace(",", "."));
-    if ((this.#lengths.get(value) ?? digits.length) === digits.length) this.#lengths.set(value, digits.length);
-    else this.#merged.add(line, text);
-  }
-
-  addLongFraction(text: string, line: number): void {
-    this.#checkDigits(text, "REAL", line, text);
-    this.addPlain(text, text.length - text.indexOf(".") - 1, line);
-  }
-
-  add(text: string, line: number): void {
-    const number = writtenNumber(text, this.#mark);
-    const type = number === null ? "TEXT" : typeOfNumber(number.sql);
-    if (number === null || type === "TEXT") (/^\s*[-+]?\d+\s*$/.test(text) ? this.#codes : this.texts).add(line, text);
-    else this.#addWritten(number, type, text.trim(), line);
-  }
-
-  #addWritten({ sql, signs, unit, isGrouped }: WrittenNumber, type: ColumnType, text: string, line: number): void {
-    if (unit !== "") (unit === "%" ? this.#percents : this.#money).add(line, text);
-    if (isGrouped) this.#grouped.add(line, text);
-    const isCode = mayBeCode(text, signs, isGrouped, type);
-    const isProven =
-      this.#isProven || (!isCode && (type === "REAL" || signs !== "n" || (isGrouped && !mayBeList(text))));
-    if (isCode && unit === "") {
-      // Removing a plus needs no warning, unless it may begin a phone number.
-      if (signs === "+n" && (type === "REAL" || sql.length < 8)) this.#plus.add(line, text);
-      else this.#doubtful.add(line, text);
-    }
-    this.#checkDigits(sql, type, line, text);
-    this.addPlain(sql, /\.(\d+)$/.exec(sql)?.[1]?.length ?? 0, line, text);
-    this.#isProven = isProven;
-  }
-
-  addTyped({ type, text }: TypedField, line: number): void {
-    if (type === "TEXT" && text !== "") this.texts.add(line, text);
-    if (type !== "INTEGER" && type !== "REAL") return;
-    this.count++;
-    this.#checkDigits(text, type, line, text);
-  }
-
-  #checkDigits(sql: string, type: ColumnType, line: number, text: string): void {
-    if (type === "REAL") this.#hasFraction = true;
-    if (type === "INTEGER" && sql.length > 15 && String(Number(sql)) !== sql) this.#long.add(line, text);
-    if (type === "REAL" && (sql.length > 15 || /e/i.test(sql)) && isRounded(sql)) this.#rounded.add(line, text);
-  }
-
-  /** Whether the numbers are more probably codes. A sign such as that of `(3)` is believed among ordinary numbers. */
-  get isCodes(): boolean {
-    const { count, example } = this.#doubtful;
-    return (
-      !this.#isProven &&
-      (this.#plus.count > 0 ||
-        (count > 0 && (/[-−–)]$/.test(example) ? count === this.count : count * 2 >= this.#grouped.count)))
-    );
-  }
-
-  /** Whether all values are numbers or amounts. */
-  get isComplete(): boolean {
-    return this.count > 0 && this.texts.count + this.#codes.count === 0;
-  }
-
-  /** The narrowest type that keeps all values. */
-  get type(): ColumnType {
-    if (!this.isComplete || this.isCodes || this.#money.count + this.#percents.count > 0) return "TEXT";
-    return this.#hasFraction ? (this.#long.count > 0 ? "TEXT" : "REAL") : "INTEGER";
-  }
-
-  /** Returns why a column that looks like numbers is text. Codes and phone numbers need no explanation. */
-  whyText(): readonly string[] {
-    const advice = this.isComplete ? " Choose the type real to compute with it." : "";
-    if (this.count <= this.texts.count + this.#codes.count) return [];
-    const codes = this.#plus.count > this.#doubtful.count ? this.#plus : this.#doubtful;
-    return [
-      this.texts.warning("is text because of “{}”."),
-      this.#percents.warning("is text because of the unit in “{}”."),
-      this.#money.warning(`is text because of the unit in “{}”.${advice}`),
-      this.#hasFraction ? this.#long.warning("is text because of “{}”.") : [],
-      this.isCodes && !/^\+(?:\D*\d){8}/.test(codes.example)
-        ? codes.warning(`is text because “{}” looks like a code.${advice}`)
-        : [],
-    ].flat();
-  }
-
-  /** Returns what a column of numbers changes. */
-  changes(type: ColumnType, takesText: boolean): readonly string[] {
-    // Beyond the compared numbers, a mix of scales is the sign that is left.
-    const mayMerge = this.count > this.#comparedMax && this.#scaleMin < this.#paddedScaleMax;
-    return [
-      takesText && this.texts.count > this.count
-        ? []
-        : this.texts.warning("is a column of numbers, but has text such as “{}”."),
-      this.#percents.warning("is a column of numbers, but has percentages such as “{}”, which stay text."),
-      this.#codes.warning("has codes such as “{}”, whose digits a column of numbers doesn't keep."),
-      this.#doubtful.warning("has values such as “{}”, which were read as numbers but may be codes."),
-      this.#money.warning("has amounts such as “{}”, whose unit was removed."),
-      this.#grouped.warning("has numbers such as “{}”, whose grouping marks were removed."),
-      type === "REAL" ? this.#long.warning("has integers such as “{}”, which a REAL rounds.") : [],
-      this.#rounded.warning("has numbers such as “{}”, which a REAL rounds."),
-      this.#merged.count === 0 && mayMerge
-        ? this.#padded.warning(
-            "has numbers with and without trailing zeros, such as “{}”, so distinct texts may become one number.",
-          )
-        : this.#merged.warning(
-            "has distinct texts that become one number, such as “{}”. Choose the type text to keep them.",
-          ),
-    ].flat();
-  }
-}
 
 /** The way in which a column is stored. */
 export interface Storage {
   readonly type: ColumnType;
   /** The order in which its dates are converted. Null: its texts stay. */
   readonly dates: DateOrder | null;
-  /** Whether a numeric column of a table has a type that is also meant for texts, such as DATE. */
-  readonly takesText?: boolean;
   /** The file's separator, if the texts lose the apostrophes with which an export guards against formulas. */
   readonly guardedFor?: string | undefined;
 }
 
-/** The choices that the user, or a table that exists, has made for a column. */
-interface ColumnChoices {
-  readonly type: ColumnType | undefined;
-  readonly dates: DateOrder | "keep" | undefined;
-}
-
-/** The values of a column so far. Its memory does not grow with them. */
-export class ColumnTally {
-  readonly numbers: Readonly<Record<DecimalMark, NumberTally>>;
-  readonly #point: NumberTally;
-  readonly #comma: NumberTally;
-  readonly dates = new DateTally();
-  readonly losses = new Warnings();
-  /** Words for a missing value. */
-  readonly #missing = new Occurrences();
-  /** Possible numbers with a point or a comma. */
-  readonly #marked = new Occurrences();
-  /** Cells that a spreadsheet marks as text. They are converted only at the user's request. */
-  readonly textCells = new Occurrences();
-  /** Whether the first of `textCells` is a number that is formatted as a code. */
-  #isFormatted = false;
-  readonly #typedNumbers = new Occurrences();
-  /** Texts that an export has written for a BLOB, or has guarded against formulas. */
-  readonly blobs = new Occurrences();
-  readonly guarded = new Occurrences();
-  /** The one type that all fields state, or BLOB, which SQLite leaves as they are, if they state several. */
-  statedType: ColumnType | null = null;
-  readonly #separator: string;
-  isEmpty = true;
-
-  /** `width` is the number of columns, which share the memory for comparing numbers. */
-  constructor(width: number, separator: string) {
-    this.#separator = separator;
-    const comparedMax = Math.min(1000, Math.ceil(20_000 / width));
-    this.#point = new NumberTally(".", comparedMax);
-    this.#comma = new NumberTally(",", comparedMax);
-    this.numbers = { ".": this.#point, ",": this.#comma };
-  }
-
-  add(field: Field, line: number): void {
-    if (typeof field !== "string") {
-      this.#addTyped(field, line);
-      return;
-    }
-    const isProse = this.#point.count + this.#comma.count === 0 && prose.test(field);
-    const scale = isProse ? -1 : plainScale(field);
-    if (scale < 0 && !isProse && isMissing(field)) {
-      if (field.trim() === "") return;
-      this.#missing.add(line, field);
-    } else if (this.dates.add(field, line) || isProse) {
-      this.#point.texts.add(line, field);
-      this.#comma.texts.add(line, field);
-    } else this.#addNumber(field, scale, line);
-    this.isEmpty = false;
-  }
-
-  /** Whether every value that is not empty is a BLOB as exports write it. */
-  get isBlobs(): boolean {
-    const { count, texts } = this.#point;
-    return this.blobs.count > 0 && this.blobs.count === count + texts.count + this.#missing.count;
-  }
-
-  #addTyped(field: TypedField, line: number): void {
-    if (field.loss !== undefined) this.losses.add(field.loss, line, field.text);
-    this.isEmpty &&= field.text.trim() === "";
-    if (field.type !== null) this.statedType = (this.statedType ?? field.type) === field.type ? field.type : "BLOB";
-    if (field.type === "INTEGER" || field.type === "REAL") this.#typedNumbers.add(line, field.text);
-    if (field.raw !== undefined) {
-      if (this.textCells.count === 0) this.#isFormatted = field.raw !== field.text;
-      if (!isMissing(field.raw)) this.textCells.add(line, field.text);
-      this.add(field.raw, line);
-      return;
-    }
-    this.#point.addTyped(field, line);
-    this.#comma.addTyped(field, line);
-  }
-
-  /** Returns the warnings about the column if it is stored in this way. Each is the rest of a sentence that begins with its name. */
-  remarks(
-    { type, dates, takesText = false, guardedFor }: Storage,
-    { mark, isDoubtful }: MarkGuess,
-    choices: ColumnChoices,
-  ): readonly string[] {
-    const [own, other] = mark === "." ? [this.#point, this.#comma] : [this.#comma, this.#point];
-    const remarks = [...this.losses.list(), ...this.dates.warnings(dates, choices.dates)];
-    if (guardedFor !== undefined && type === "TEXT")
-      remarks.push(
-        ...this.guarded.warning(
-          "has guards against formulas, as in “{}”, whose apostrophe was removed. Choose the type text to keep it.",
-        ),
-      );
-    if (type === "BLOB")
-      return [...remarks, ...this.blobs.warning("has values such as “{}”, which were read as BLOBs.")];
-    if (dates !== null || type !== "TEXT")
-      remarks.push(...this.#missing.warning("has words for a missing value, such as “{}”, which become NULL."));
-    if (dates !== null || (type === "TEXT" && choices.type === "TEXT")) return remarks;
-    if (type !== "TEXT") {
-      const doubt =
-        (isDoubtful || other.isCodes) && own.count > 0 && own.count === other.count
-          ? this.#marked.warning("has numbers such as “{}”, which can be read in two ways. Check the decimal mark.")
-          : [];
-      return [...remarks, ...own.changes(type, takesText), ...doubt];
-    }
-    if (this.textCells.count > 0) {
-      const advice = own.type === "TEXT" ? "" : ` Choose the type ${own.type.toLowerCase()} to compute with it.`;
-      if (advice === "" && this.textCells.count * 2 >= own.count + own.texts.count) return remarks;
-      const cause = this.#isFormatted ? "formats a number as the code “{}”" : "has “{}” as text";
-      return [...remarks, ...this.textCells.warning(`is text because the workbook ${cause}.${advice}`)];
-    }
-    const causes =
-      other.isComplete && !other.isCodes && !own.isComplete
-        ? own.texts.warning("is text because of the decimal mark in “{}”.")
-        : own.whyText();
-    const mixed = this.#typedNumbers.warning("has numbers or booleans that become text, such as “{}”.");
-    return [...remarks, ...(causes.length > 0 ? causes : mixed)];
-  }
-
-  #addNumber(text: string, scale: number, line: number): void {
-    if (scale < 0 && text.includes("'")) {
-      if (isBlobText(text)) this.blobs.add(line, text);
-      // A last apostrophe shows that the first one is a quote.
-      else if (!text.endsWith("'") && unguarded(text, this.#separator) !== text) this.guarded.add(line, text);
-    }
-    if (scale === 0) {
-      this.#point.addPlain(text, 0, line);
-      this.#comma.addPlain(text, 0, line);
-    } else if (scale > 0) {
-      const isPoint = text.charCodeAt(text.length - scale - 1) === 0x2e;
-      const other = isPoint ? this.#comma : this.#point;
-      (isPoint ? this.#point : this.#comma).addPlain(text, scale, line);
-      this.#marked.add(line, text);
-      // Three decimals may be a group of digits, until a value rules the other mark out.
-      if (scale === 3 && other.texts.count <= other.count) other.add(text, line);
-      else other.texts.add(line, text);
-    } else this.#addOther(text, line);
-  }
-
-  /** Adds a text that `plainScale` doesn't recognize. */
-  #addOther(text: string, line: number): void {
-    if (isLongFraction(text)) {
-      this.#point.addLongFraction(text, line);
-      this.#comma.texts.add(line, text);
-      this.#marked.add(line, text);
-    } else if (mayBeNumber(text)) {
-      this.#point.add(text, line);
-      this.#comma.add(text, line);
-      if (text.includes(".") || text.includes(",")) this.#marked.add(line, text);
-    } else {
-      this.#point.texts.add(line, text);
-      this.#comma.texts.add(line, text);
-    }
-  }
-
-  /** Returns the only mark with which all values are numbers, or else with `isLenient` the one with which more of them are. */
-  vote(isLenient: boolean): DecimalMark | null {
-    const [point, comma] = [this.#point, this.#comma];
-    if (point.isCodes || comma.isCodes || point.count === comma.count) return null;
-    const best = point.count > comma.count ? "." : ",";
-    const { isComplete, count, texts } = this.numbers[best];
-    return isComplete || (isLenient && count >= texts.count) ? best : null;
-  }
-}
-
-/** The number of keys that are kept to find a duplicate. Later keys must ascend. */
-const keysMax = 100_000;
-const shortInteger = /^(?:0|-?[1-9]\d{0,17})$/;
-
-/** Tells whether all values of a column are distinct integers. */
-export class KeyTally {
-  readonly #seen = new Set<number>();
-  #highest = Number.NEGATIVE_INFINITY;
-  isKey = true;
-
-  add(text: string): void {
-    if (!this.isKey) return;
-    const key = plainScale(text) === 0 || shortInteger.test(text.trim()) ? Number(text) : Number.NaN;
-    const hasRoom = this.#seen.size < keysMax;
-    this.isKey = key > this.#highest || (hasRoom && !Number.isNaN(key) && !this.#seen.has(key));
-    this.#highest = Math.max(this.#highest, key);
-    if (hasRoom) this.#seen.add(key);
-  }
-}
-
-interface MarkGuess {
+/** The spelling of numbers and dates in a file, as the user has chosen it or its columns prove it. */
+export interface Notation {
+  readonly separator: string | undefined;
   readonly mark: DecimalMark;
-  /** Whether no column proves the mark, or one contradicts it. */
-  readonly isDoubtful: boolean;
+  /** The marks that have two readings before three digits, unless other values of the same column leave only one. */
+  readonly doubtfulMarks: readonly DecimalMark[];
+  readonly chosenDates: DateOrder | "keep" | undefined;
+  readonly provenDates: DateOrder | null;
 }
 
-/** Returns the decimal mark with which more columns are numbers, or else `usual`. */
-export function guessMark(columns: readonly ColumnTally[], usual: DecimalMark): MarkGuess {
-  for (const isLenient of [false, true]) {
-    const votes = columns.map((column) => column.vote(isLenient));
-    const [points = 0, commas = 0] = [".", ","].map((mark) => votes.filter((vote) => vote === mark).length);
-    if (points !== commas) return { mark: points > commas ? "." : ",", isDoubtful: isLenient || points * commas > 0 };
+/** The column that takes the values. */
+export interface Target {
+  readonly name: string;
+  /** The type in the definition of a table that exists, or undefined for a new table. */
+  readonly declared: string | undefined;
+  readonly chosen: ColumnType | undefined;
+}
+
+/** Values that keep a column from being converted, and the reason with the way out. `{}` stands for the first of them. */
+type Obstacle = readonly [values: Occurrences | undefined, reason: string];
+
+/** A column's storage, and the warnings about it. Each is the rest of a sentence that begins with its name. */
+type Decision = readonly [Storage, readonly string[]];
+
+const isFound = (values: Occurrences | undefined): boolean => values !== undefined && values.count > 0;
+const otherThan = (mark: DecimalMark): DecimalMark => (mark === "." ? "," : ".");
+const becomeNull = "has words for a missing value, such as “{}”, which become NULL.";
+
+/** Returns the decimal mark that the columns of numbers prove, or else the usual one for the separator. */
+export function markOf(tallies: readonly ColumnTally[], separator?: string): Pick<Notation, "mark" | "doubtfulMarks"> {
+  const witnesses = tallies.filter(
+    ({ texts, leadingZeros, codes, isQuantity }) =>
+      texts.count + leadingZeros.count + (isQuantity ? 0 : codes.count) === 0,
+  );
+  const both = [".", ","] as const;
+  const [proven, contrary] = both.filter((mark) => witnesses.some(({ proofs }) => isFound(proofs[mark])));
+  // Between commas, `"1,2"` may just as well be a list, so it proves nothing about other columns.
+  if (proven !== undefined && contrary === undefined)
+    return { mark: proven, doubtfulMarks: proven === separator ? ["."] : [] };
+  // Spreadsheets take semicolons in the countries with a decimal comma.
+  if (separator === ";") return { mark: ",", doubtfulMarks: both };
+  return { mark: ".", doubtfulMarks: contrary === undefined ? [","] : both };
+}
+
+/** Returns the values that are a different number with each decimal mark, if nothing tells which is meant. */
+export const twoWayNumbers = ({ proofs, twoWays }: ColumnTally, notation: Notation): Occurrences | undefined =>
+  isFound(proofs[notation.mark]) ? undefined : notation.doubtfulMarks.map((mark) => twoWays[mark]).find(isFound);
+
+/** Returns the values that are no number, or not just one. No type removes these obstacles. */
+const nonNumbers = (tally: ColumnTally, notation: Notation): readonly Obstacle[] => [
+  [tally.texts, "“{}” is not a number."],
+  [
+    tally.proofs[otherThan(notation.mark)],
+    "“{}” has another decimal mark than the one in use. Set the option decimal.",
+  ],
+  [twoWayNumbers(tally, notation), "“{}” can be read in two ways. Set the option decimal to point or comma."],
+];
+
+/** Returns the numbers of which a column of `type` would lose a part. Only the user's choice of a type accepts that. */
+function losses({ leadingZeros, rounded, long, otherCurrencies }: ColumnTally, type: ColumnType): readonly Obstacle[] {
+  const advice = `To accept that, choose ${type.toLowerCase()} in the option types.`;
+  return [
+    [leadingZeros, `“{}” would lose its leading zeros. ${advice}`],
+    [type === "REAL" && isFound(long) ? long : rounded, `“{}” would be rounded. ${advice}`],
+    [otherCurrencies, `“{}” would lose its currency, which is not the only one. ${advice}`],
+  ];
+}
+
+/** Returns the values that may be meant as text. A type of numbers, declared or chosen, settles that they are not. */
+function lookalikes(tally: ColumnTally, type: ColumnType): readonly Obstacle[] {
+  const advice = `To compute with it, choose ${type.toLowerCase()} in the option types.`;
+  return [
+    [tally.statedTexts, `the file marks “{}” as text. ${advice}`],
+    [tally.amounts, `“{}” has a unit. ${advice}`],
+    [tally.isQuantity ? undefined : tally.codes, `“{}” may be a code. ${advice}`],
+    [
+      tally.mayBeVersions ? tally.merged : undefined,
+      `“{}” may be a version, which would merge with another. ${advice}`,
+    ],
+  ];
+}
+
+/** Throws for the first obstacle that has values. */
+function refuse(start: string, ...obstacles: readonly Obstacle[]): void {
+  const [values, reason = ""] = obstacles.find(([values]) => isFound(values)) ?? [];
+  if (values !== undefined) throw new InvalidFileError(`Line ${values.line}: ${start} ${values.fill(reason)}`);
+}
+
+function asText(tally: ColumnTally, { name, declared = "", chosen }: Target, notation: Notation): Decision {
+  const { separator, chosenDates, provenDates } = notation;
+  const takesDates = /DATE|TIME/i.test(declared) && chosen === undefined && chosenDates !== "keep";
+  const { order, values, remark } = tally.dates.decide(
+    chosenDates,
+    provenDates,
+    isFound(tally.statedTexts) && !takesDates,
+  );
+  if (takesDates && order === null) refuse(`${name} takes dates, but`, [values, remark]);
+  const dates = order ?? (takesDates ? "dmy" : null);
+  const guardedFor = isFound(tally.guarded) && chosen === undefined ? separator : undefined;
+  const guards = "has guards against formulas, as in “{}”, whose apostrophe was removed. The type text keeps it.";
+  const remarks = [
+    values?.warning(order === null ? `keeps its dates as text, because ${remark}` : remark) ?? [],
+    dates === null ? [] : tally.missing.warning(becomeNull),
+    guardedFor === undefined ? [] : tally.guarded.warning(guards),
+  ];
+  return [{ type: "TEXT", dates, guardedFor }, remarks.flat()];
+}
+
+const asNumbers = ({ missing }: ColumnTally, type: ColumnType): Decision => [
+  { type, dates: null },
+  missing.warning(becomeNull),
+];
+
+/** Returns the narrowest type that keeps all values. */
+function inferred(tally: ColumnTally, target: Target, notation: Notation): Decision {
+  const type = tally.hasFraction || isFound(tally.twoWays[notation.mark]) ? "REAL" : "INTEGER";
+  const obstacles = [...nonNumbers(tally, notation), ...losses(tally, type), ...lookalikes(tally, type)];
+  const [values, reason] = obstacles.find(([values]) => isFound(values)) ?? [];
+  if (tally.numberCount > 0 && values === undefined) return asNumbers(tally, type);
+  const [storage, remarks] = asText(tally, target, notation);
+  // Nobody expects words, codes with leading zeros, or phone numbers to become numbers.
+  const isCodes = values === tally.leadingZeros || /^\+(?:\D*\d){8}/.test(values?.example ?? "");
+  const isWords = tally.numberCount <= tally.texts.count && tally.statedType !== "BLOB";
+  if (values === undefined || isCodes || isWords) return [storage, remarks];
+  return [storage, [...remarks, ...values.warning(`is text because ${reason}`)]];
+}
+
+function decide(tally: ColumnTally, target: Target, notation: Notation): Decision {
+  const { name, declared = "", chosen } = target;
+  const { blobs, texts, numberCount, missing, leadingZeros, rounded } = tally;
+  if (chosen === undefined && /BOOL/i.test(declared)) {
+    refuse(`${name} takes true, false, 1 and 0, but`, [tally.nonBooleans, "has “{}”."]);
+    return asNumbers(tally, "INTEGER");
   }
-  return { mark: usual, isDoubtful: true };
+  const type = chosen ?? (/^(?:NUM|DEC|MONEY)/i.test(declared) ? "INTEGER" : affinityOf(declared));
+  switch (type) {
+    case "INTEGER":
+    case "REAL":
+      refuse(`${name} takes numbers, but`, ...nonNumbers(tally, notation), ...(chosen ? [] : losses(tally, type)));
+      return asNumbers(tally, type);
+    case "TEXT":
+      return asText(tally, target, notation);
+    case "NUMERIC":
+      // A type such as DATE or UUID takes texts, but SQLite converts those that look like numbers.
+      refuse(`${name} has the type ${declared},`, [
+        [leadingZeros, rounded].find(isFound),
+        "so SQLite would change “{}”. Declare it as TEXT.",
+      ]);
+      return inferred(tally, target, notation);
+    case "BLOB": {
+      const takesBlobs = target.declared !== undefined || blobs.count === numberCount + texts.count + missing.count;
+      return chosen || (isFound(blobs) && takesBlobs) ? [{ type, dates: null }, []] : inferred(tally, target, notation);
+    }
+  }
+}
+
+/** Returns how a column is stored, with warnings that begin with its name. Throws if a value doesn't fit the target. */
+export function storageOf(tally: ColumnTally, target: Target, notation: Notation): Decision {
+  const advice = "Open and save the file in Excel, or leave the formula out with the option columns or footer.";
+  refuse(`${target.name} has the formula`, [tally.uncomputed, `{}, which was never computed. ${advice}`]);
+  const [storage, remarks] = decide(tally, target, notation);
+  const errors = tally.errors.warning("has errors such as {}, which become NULL.");
+  return [storage, [...errors, ...remarks].map((remark) => `${target.name} ${remark}`)];
 }

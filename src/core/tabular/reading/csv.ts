@@ -28,12 +28,21 @@ function lineEndsIn(text: string): number {
   return count;
 }
 
+/** The way in which the texts of a record become its values. */
+interface FieldReader<F> {
+  readonly ofQuoted?: (text: string) => F;
+  /** Whether the spaces around a field without quotes are removed. */
+  readonly trims?: boolean;
+  /** Sees each record that has a line break in a value, with the number of fields in the record before it. */
+  readonly onLineBreak?: (record: Line, widthBefore: number) => void;
+}
+
 /** Reads the records of a text in order. It searches with `indexOf`, which takes half the time of a loop over the characters. */
 class RecordScanner<F extends Field> {
   readonly #text: string;
   readonly #separator: Separator;
   readonly #isRest: boolean;
-  readonly #ofQuoted: (text: string) => F;
+  readonly #reader: FieldReader<F>;
   /** The next place of each character that ends a field. Remembering them keeps the work linear if one is rare. */
   #separatorAt = -1;
   #feedAt = -1;
@@ -45,15 +54,8 @@ class RecordScanner<F extends Field> {
   line: number;
 
   /** `isRest`: the file ends with this text. */
-  constructor(
-    text: string,
-    separator: Separator,
-    isRest: boolean,
-    at: number,
-    line: number,
-    ofQuoted: (text: string) => F,
-  ) {
-    this.#ofQuoted = ofQuoted;
+  constructor(text: string, separator: Separator, isRest: boolean, at: number, line: number, reader: FieldReader<F>) {
+    this.#reader = reader;
     this.#text = text;
     this.#separator = separator;
     this.#isRest = isRest;
@@ -64,6 +66,7 @@ class RecordScanner<F extends Field> {
   /** Returns the next record. Returns null at the end of the text, or if the record may go on behind it. */
   next(): Line<F | string> | null {
     const text = this.#text;
+    const { ofQuoted, trims, onLineBreak } = this.#reader;
     if (this.at >= text.length) return null;
     const lastEnd = this.#isRest ? text.length : text.length - 2;
     const fields = new Array<F | string>(this.#width);
@@ -85,8 +88,8 @@ class RecordScanner<F extends Field> {
         if (close < 0) return null;
         for (end = close + 1; !this.#isEnd(end) && text[end]?.trim() === "";) end++;
         if (end > lastEnd) return null;
-        // A quote with more text after it is a part of the value, as in `"Tea" for two`.
         if (this.#isEnd(end)) field = text.slice(start + 1, close);
+        else this.#expectQuotation(text.slice(start + 1, close), this.line + breaks);
         if (field !== null && close !== firstQuote) field = field.split('""').join('"');
         if (field !== null && lineEnd < close) {
           breaks += lineEndsIn(field);
@@ -98,16 +101,31 @@ class RecordScanner<F extends Field> {
         end = Math.min(this.#separatorAt, lineEnd);
         if (end > lastEnd) return null;
       }
-      fields[count++] = field === null ? text.slice(at, end) : this.#ofQuoted(field);
+      if (field !== null) fields[count++] = ofQuoted?.(field) ?? field;
+      else fields[count++] = trims ? text.slice(at, end).trim() : text.slice(at, end);
       at = end + 1;
       if (end < lineEnd) continue;
-      if (count !== this.#width) fields.length = this.#width = count;
       const number = this.line;
+      const widthBefore = this.#width;
+      if (count !== widthBefore) fields.length = this.#width = count;
+      if (breaks > 0) onLineBreak?.({ number, fields }, widthBefore);
       this.at = end === this.#returnAt && at === this.#feedAt ? at + 1 : at;
       this.line += 1 + breaks;
-      return { number, fields };
+      return end === text.length ? { number, fields, lacksEnd: true } : { number, fields };
     }
     throw new InvalidFileError(`Line ${this.line} has more than ${fieldsMax} values.`);
+  }
+
+  /** Quotes with more text after them are a part of the value, as in `"Tea" for two`. Throws if they may be meant to enclose it. */
+  #expectQuotation(quoted: string, line: number): void {
+    if (quoted.endsWith("\\"))
+      throw new InvalidFileError(
+        `Line ${line} escapes a quote with a backslash, but CSV doubles it. Write "" for \\".`,
+      );
+    if (quoted.includes(this.#separator) || /[\r\n]/.test(quoted))
+      throw new InvalidFileError(
+        `The quote in line ${line} is not closed at the end of a value. Close it, and double the quotes within the value.`,
+      );
   }
 
   #isEnd(at: number): boolean {
@@ -127,7 +145,7 @@ export function* csvLines<F extends Field = string>(
   pieces: Iterator<string>,
   separator: Separator,
   lengthMax: number,
-  ofQuoted: (text: string) => F | string = (text) => text,
+  reader: FieldReader<F> = {},
 ): Generator<Line<F | string>> {
   let [text, at, number, isRest] = ["", 0, 1, false];
   while (!isRest) {
@@ -151,7 +169,7 @@ export function* csvLines<F extends Field = string>(
     if (isRest && text.endsWith("\x1a")) text = text.slice(0, -1);
     at = number === 1 ? (hint.exec(text)?.[0].length ?? 0) : 0;
     if (at > 0) number++;
-    const scanner = new RecordScanner(text, separator, isRest, at, number, ofQuoted);
+    const scanner = new RecordScanner(text, separator, isRest, at, number, reader);
     for (let record = scanner.next(); record !== null; record = scanner.next()) yield record;
     [at, number] = [scanner.at, scanner.line];
   }

@@ -9,9 +9,7 @@ const iso = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d[\d:.Z+-]*)?$/;
 /** The usual forms in long exports: `31.01.2026` and `01/31/2026 14:05:00`. */
 const padded = /^\d\d([./-])\d\d\1[1-9]\d{3}(?: (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)?$/;
 const withTime = /^(.{6,20}?)(?:,? ([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?(?:\s?([ap])m)?)?$/i;
-const shortYear = /^\d\d?[./ -]\w+[./ -]\d\d\b|, \d\d\b(?!:)/;
-/** Forms that are just as often a version, a bank's sort code, or a date with the year first. */
-const unsure = /^(?:\d\d?-\d\d?-|\d\.\d\d?\.|\d\d\.\d\.)\d\d$/;
+const shortYear = /^\s*\d\d?[./ -]\w+[./ -]\d\d\b|^\s*[a-z]+ \d\d?,? \d\d\b/i;
 
 /** Accepts English names, their abbreviations, and the spellings Juni and Juli. Returns 0 for other words. */
 const monthOf = (name = ""): number =>
@@ -20,7 +18,7 @@ const twoDigits = (part: number | string): string => String(part).padStart(2, "0
 const dashed = Array.from({ length: 32 }, (_, part) => `-${twoDigits(part)}`);
 const twoDigitsAt = (text: string, at: number): number =>
   (text.charCodeAt(at) - 0x30) * 10 + text.charCodeAt(at + 1) - 0x30;
-/** Two digits are a year from 1969 to 2068, as in POSIX. */
+/** Two digits are read as POSIX reads them, from 1969 to 2068. Excel reads them from 1930 to 2029, so the two differ about 30 to 68. */
 const yearOf = (text = ""): number => Number(text) + (text.length !== 2 ? 0 : text < "69" ? 2000 : 1900);
 
 /** Returns year, month and day. */
@@ -62,14 +60,26 @@ export function dateIn(text: string, order: DateOrder): string | null {
 /** Surplus of other values after which a column is no longer searched for dates. */
 const othersMax = 100;
 
+/** What becomes of the dates in a column. */
+interface DateDecision {
+  /** Null: they stay as they are. */
+  readonly order: DateOrder | null;
+  /** The values that are converted or that prevent it, and a sentence in which `{}` stands for the first of them. */
+  readonly values?: Occurrences;
+  readonly remark: string;
+}
+
 /** The orders in which the values of a column so far are dates. */
 export class DateTally {
   /** Dates that SQLite would not understand. */
   readonly #written = new Occurrences();
   readonly #misfits = { dmy: new Occurrences(), mdy: new Occurrences() };
+  /** Values that are a different date in each order. */
+  readonly #ambiguous = new Occurrences();
+  /** Dates with two digits for the year. They may also be versions or a bank's sort codes, or begin with the year. */
+  readonly #shortYears = new Occurrences();
+  readonly #disputedYears = new Occurrences();
   #surplus = 0;
-  /** Whether a value is a different date in each order. */
-  #isAmbiguous = false;
 
   /** Returns true for a value in one of the usual forms of dates, which can't be a number. Those are checked without being converted. */
   add(text: string, line: number): boolean {
@@ -82,47 +92,45 @@ export class DateTally {
     // Each is false or null if the value is not a date in that order. The days are enough to compare padded dates.
     const dmy = isPadded ? isPaddedDate(text, 0) && twoDigitsAt(text, 0) : dateIn(text, "dmy");
     const mdy = isPadded ? isPaddedDate(text, 3) && twoDigitsAt(text, 3) : dateIn(text, "mdy");
-    this.#surplus += dmy || mdy ? -1 : 1;
+    const date = dmy || mdy;
+    this.#surplus += date ? -1 : 1;
     if (!dmy) this.#misfits.dmy.add(line, text);
     if (!mdy) this.#misfits.mdy.add(line, text);
-    if (dmy || mdy) this.#written.add(line, text);
-    if (dmy && mdy && dmy !== mdy) this.#isAmbiguous = true;
+    if (date) this.#written.add(line, text);
+    if (dmy && mdy && dmy !== mdy) this.#ambiguous.add(line, text);
+    if (typeof date === "string" && shortYear.test(text)) {
+      this.#shortYears.add(line, text);
+      if (date >= "2030") this.#disputedYears.add(line, text);
+    }
     return isPadded;
-  }
-
-  get #fitting(): readonly DateOrder[] {
-    return (["dmy", "mdy"] as const).filter((order) => this.#written.count > 0 && this.#misfits[order].count === 0);
   }
 
   /** The only order in which all values are dates, or null. */
   get proven(): DateOrder | null {
-    const [first = null, second] = this.#fitting;
-    return second === undefined && !unsure.test(this.#written.example) ? first : null;
+    const [first = null, second] = (["dmy", "mdy"] as const).filter((order) => this.#misfits[order].count === 0);
+    return second === undefined && this.#shortYears.count === 0 ? first : null;
   }
 
-  /** Returns the order in which the column is converted. Null: it stays as it is. `settled` is what the file's other columns prove. */
-  order(chosen: DateOrder | "keep" | undefined, settled: DateOrder | null): DateOrder | null {
-    const { example } = this.#written;
-    if (chosen !== undefined) return this.#fitting.find((order) => order === chosen) ?? null;
-    if (unsure.test(example)) return null;
-    if (this.#fitting.length < 2 || !this.#isAmbiguous) return this.#fitting[0] ?? null;
-    // Countries that write dates with points put the day first.
-    return settled ?? (example.includes(".") ? "dmy" : null);
-  }
-
-  /** Returns the warnings for a column that is converted in `order`. */
-  warnings(order: DateOrder | null, chosen: DateOrder | "keep" | undefined): readonly string[] {
-    const { example, count } = this.#written;
-    const century = shortYear.test(example) ? " Years with two digits are read as 1969 to 2068." : "";
-    if (order !== null) return this.#written.warning(`has dates: {} becomes ${dateIn(example, order)}.${century}`);
-    if (count === 0 || this.#surplus > 0 || chosen === "keep") return [];
-    if (chosen === undefined && this.#fitting.length > 0)
-      return this.#written.warning("keeps dates like {}. Choose whether the day or the month is first.");
+  /** `settled` is the order that the file's other columns prove. `isText`: the file marks the values as text. */
+  decide(chosen: DateOrder | "keep" | undefined, settled: DateOrder | null, isText: boolean): DateDecision {
+    const written = this.#written;
+    if (written.count === 0 || this.#surplus > 0 || chosen === "keep") return { order: null, remark: "" };
     const { dmy, mdy } = this.#misfits;
-    const tried = chosen ?? (dmy.count <= mdy.count ? "dmy" : "mdy");
-    return this.#misfits[tried].warning(
-      `keeps dates like ${example}, because “{}” is not a date in the order ${tried}.`,
-    );
+    const fitting = dmy.count === mdy.count ? null : dmy.count < mdy.count ? "dmy" : "mdy";
+    // Countries that write dates with points put the day first.
+    const known = chosen ?? fitting ?? settled ?? (this.#ambiguous.example.includes(".") ? "dmy" : null);
+    const order = known ?? "dmy";
+    const [choose, keep] = ["Set the option dates to dmy, mdy or keep.", "or set the option dates to keep."];
+    const doubts: readonly (readonly [applies: boolean, values: Occurrences, reason: string])[] = [
+      [true, this.#misfits[order], `“{}” is not a date in the order ${order}. Correct it, ${keep}`],
+      [true, this.#disputedYears, `the century of “{}” is unknown. Write the years with four digits, ${keep}`],
+      [chosen === undefined, this.#shortYears, `“{}” has no century. ${choose}`],
+      [chosen === undefined && isText, written, `the file marks “{}” as text. ${choose}`],
+      [known === null, this.#ambiguous, `“{}” may have the day or the month first. ${choose}`],
+    ];
+    const doubt = doubts.find(([applies, { count }]) => applies && count > 0);
+    if (doubt !== undefined) return { order: null, values: doubt[1], remark: doubt[2] };
+    return { order, values: written, remark: `has dates: {} becomes ${dateIn(written.example, order)}.` };
   }
 }
 

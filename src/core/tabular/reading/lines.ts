@@ -23,8 +23,8 @@ export interface FileBytes {
 export interface TypedField {
   readonly type: "INTEGER" | "REAL" | "TEXT" | "BLOB" | null;
   readonly text: string;
-  /** The loss in reading it, as a kind of `Warnings`. `text` is the example, so a NULL may have one. */
-  readonly loss?: string;
+  /** Marks the NULL of a formula without a result, which is its `text`. Any other NULL with a text is a spreadsheet's error. */
+  readonly isUncomputed?: true;
   /** Of a spreadsheet's text or code: the text to convert if the user chooses a numeric type or an order of dates. */
   readonly raw?: string;
 }
@@ -38,6 +38,8 @@ export const textIn = (field: Field | undefined): string => (typeof field === "o
 export interface Line<F extends Field = Field> {
   readonly number: number;
   readonly fields: readonly F[];
+  /** Marks the last record of a text that doesn't end with a line break. */
+  readonly lacksEnd?: true;
 }
 
 /** The table of a file. `heads` and `remarks` are complete once all rows have been read. */
@@ -45,6 +47,8 @@ export interface Sheet {
   /** Names as the file has them. They may be empty, double or missing. */
   readonly heads: readonly string[];
   readonly hasHead: boolean;
+  /** Whether the rows are objects, which may lack a key. */
+  readonly hasKeys?: true;
   /** Returns the warnings about the header, and about lines that are left out, such as a title or a sum. */
   remarks(): readonly string[];
   /** Reads the file from its start. Yields null for a line without a row, and may do so within a long line. */

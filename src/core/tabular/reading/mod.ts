@@ -1,4 +1,4 @@
-/** tabular/reading: tables in CSV, NDJSON and Excel files, with all guesses about them; loaded only for an import. */
+/** tabular/reading: tables in CSV, NDJSON and Excel files, and the rules for their values; loaded only for an import. */
 export { type ColumnType, columnTypes } from "./column-types.ts";
 export { separators } from "./csv.ts";
 export { startOf } from "./decoding.ts";

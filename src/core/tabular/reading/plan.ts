@@ -1,11 +1,10 @@
 /** The SQL that stores the table of a file. */
-import { affinityOf, literal, quoted, unguarded } from "../writing/mod.ts";
-import { isMissing } from "./column-types.ts";
+import { literal, quoted, unguarded } from "../writing/mod.ts";
 import { dateIn } from "./dates.ts";
 import { type Field, InvalidFileError, type Line, textIn } from "./lines.ts";
 import { isBlobText } from "./lossless.ts";
 import { isAbsent } from "./ndjson.ts";
-import { type DecimalMark, numberIn } from "./numbers.ts";
+import { type DecimalMark, isMissing, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
 
 /** A column of a file with its place in a table. */
@@ -43,25 +42,25 @@ function expressionOf(defaultSql: string): string {
     : literal(quote === "[" ? name : name.replaceAll(quote + quote, quote));
 }
 
-/** Returns a field as SQL. An empty one is NULL. In a column of numbers, money loses its sign of currency, and other texts stay. */
+/** Returns a field as SQL. An empty one is NULL. The survey has made sure that it fits the column. */
 export function fieldSql(
   field: Field | undefined,
   { type, dates, isRequired, guardedFor, absentSql }: TargetColumn,
   mark: DecimalMark,
 ): string {
   if (absentSql !== undefined && isAbsent(field)) return absentSql;
-  if (typeof field === "object" && (field.raw === undefined || (type === "TEXT" && dates === null)))
-    return field.type === null
-      ? "NULL"
-      : field.type === "TEXT" || (type === "TEXT" && field.type !== "BLOB")
-        ? literal(field.text)
-        : field.text;
-  const text = typeof field === "object" ? (field.raw ?? "") : (field ?? "");
+  if (typeof field === "object") {
+    if (field.type === null) return "NULL";
+    if (field.type !== "TEXT") return type === "TEXT" && field.type !== "BLOB" ? literal(field.text) : field.text;
+    if (type === "BLOB" || (type === "TEXT" && dates === null)) return literal(field.text);
+  }
+  const text = typeof field === "object" ? (field.raw ?? field.text) : (field ?? "");
   if (dates !== null) return isMissing(text) ? "NULL" : literal(dateIn(text, dates) ?? text);
   if (type === "TEXT" && guardedFor !== undefined && text !== "") return literal(unguarded(text, guardedFor));
   if (type === "TEXT") return text === "" && isRequired !== true ? "NULL" : literal(text);
   if (type === "BLOB") return text === "" ? "NULL" : isBlobText(text) ? text : literal(text);
-  return numberIn(text, mark) ?? (isMissing(text) ? "NULL" : literal(text));
+  // Only a BOOLEAN column has admitted words, and they are `true` and `false`.
+  return numberIn(text, mark) ?? (isMissing(text) ? "NULL" : /t/i.test(text) ? "1" : "0");
 }
 
 /** Returns the key that a new table gets if the file has no `id`. */
@@ -85,7 +84,7 @@ const plain = (name: string): string =>
 
 /** Returns the plan for a table that exists. Columns are matched by their names, or in a file without names by their order. */
 export function planFor(
-  { sheet, columns, mark, used, remarksFor }: Reading,
+  { sheet, columns, mark, used, storedAs }: Reading,
   table: string,
   existing: readonly TableColumn[],
 ): Plan {
@@ -104,7 +103,7 @@ export function planFor(
     ...existing.map((own) => [own.name.toLowerCase(), own] as const),
   ]);
   const taken = new Set<TableColumn>();
-  const matched = columns.map((column): TargetColumn => {
+  const matched = columns.map((column) => {
     const own = hasNames
       ? (byName.get(column.name.toLowerCase()) ?? byName.get(plain(column.name) || column.name))
       : inOrder[column.place];
@@ -117,14 +116,19 @@ export function planFor(
         `${own.name} is a generated column of ${table}, so it takes no values. Leave it out with the option columns.`,
       );
     taken.add(own);
-    const affinity = affinityOf(own.type);
-    const type =
-      affinity === "BLOB" ? (column.hasBlobs ? "BLOB" : column.type) : affinity === "NUMERIC" ? "INTEGER" : affinity;
-    const takesText = affinity === "NUMERIC" && !/NUM|DEC|MONEY/i.test(own.type);
-    const absentSql = "hasKeys" in sheet && own.defaultSql !== null ? expressionOf(own.defaultSql) : undefined;
-    return { ...column, name: own.name, type, takesText, isRequired: own.isRequired, absentSql };
+    return { ...column, name: own.name, declared: own.type };
   });
-  return { sheet, mark, table, columns: matched, remarks: remarksFor(matched) };
+  const { columns: typed, remarks } = storedAs(matched);
+  const targets = [...taken];
+  const planned = typed.map((column, at): TargetColumn => {
+    const { isRequired = false, defaultSql = null } = targets[at] ?? {};
+    return {
+      ...column,
+      isRequired,
+      absentSql: sheet.hasKeys === true && defaultSql !== null ? expressionOf(defaultSql) : undefined,
+    };
+  });
+  return { sheet, mark, table, columns: planned, remarks };
 }
 
 /** Returns an `INSERT` without its values. */

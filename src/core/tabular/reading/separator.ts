@@ -1,5 +1,5 @@
 /** Guesses the separator of a CSV file. */
-import { csvLines, type Separator } from "./csv.ts";
+import type { Separator } from "./csv.ts";
 import { textLines } from "./decoding.ts";
 import type { Work } from "./lines.ts";
 import { commonest, isValue, type Texts } from "./table-start.ts";
@@ -23,20 +23,15 @@ export function* sampleText(pieces: Iterable<string>): Work<string> {
   return text || comments;
 }
 
-/** Returns the lines that are not empty. A quote that is never closed ends them. */
-function* linesOf(text: string, separator: Separator): Work<readonly Texts[]> {
-  const lines: Texts[] = [];
-  try {
-    for (const { fields } of csvLines([text].values(), separator, text.length)) {
-      if (fields.join("").trim() !== "") lines.push(fields);
-      yield;
-    }
-  } catch {
-    // The fault is reported when the file is read.
-    if (lines.length === 0 && text.includes('"')) return yield* linesOf(text.replaceAll('"', ""), separator);
-  }
-  return lines;
-}
+/** A value in quotes, between any two separators. */
+const quotedValue = /(^ *|[,;\t|] *)"([^"]*(?:""[^"]*)*)"(?= *(?:[,;\t|]|$))/gm;
+
+/** Returns the lines that are not empty, without the separators and line ends that stand in quotes. */
+const unquotedLines = (text: string): readonly string[] =>
+  text
+    .replace(quotedValue, (_, before: string, value: string) => before + value.replace(/[,;\t|\n]/g, "'"))
+    .split("\n")
+    .filter((line) => /[^\s,;|]/.test(line));
 
 /** Returns whether the commas below a head without any belong to the values, as in `1,5` and `Smith, Ann`. */
 function isOneColumn([head = [], ...rows]: readonly Texts[]): boolean {
@@ -52,9 +47,13 @@ const hasDecimalCommas = (line: Texts): boolean => /^(?!.*(?:\D,|,\D)).*;/.test(
 /** Returns the separator that splits most lines evenly. Commas also stand in numbers and sentences, so they lose a tie. */
 export function* guessSeparator(text: string): Work<Separator> {
   const fits = [];
+  const unquoted = unquotedLines(text);
   for (const separator of ["\t", ";", ",", "|"]) {
-    const lines = yield* linesOf(text, separator);
-    const [width, times] = commonest(lines.map(({ length }) => length));
+    const lines = unquoted.map((line) => line.split(separator));
+    yield;
+    // Rows may lack their last values, so those with only one don't count below a header with more.
+    const widths = lines.map(({ length }) => length);
+    const [width, times] = commonest(widths[0] === 1 ? widths : widths.filter((own) => own > 1));
     const isInValues =
       separator === "," &&
       (isOneColumn(lines) || lines.every((line) => line.length !== width || hasDecimalCommas(line)));
@@ -76,5 +75,8 @@ export function* guessSeparator(text: string): Work<Separator> {
     });
   }
   const best = fits.reduce((best, other) => (other.fit > best.fit ? other : best));
+  // A single column gets a separator that leaves its values whole.
+  if (fits.every(({ fit, tableLines }) => fit + tableLines === 0))
+    return ["\t", "|", ";"].find((separator) => !text.includes(separator)) ?? ",";
   return (fits.find(({ tableLines }) => tableLines > best.tableLines && tableLines <= best.rest) ?? best).separator;
 }

@@ -1,6 +1,7 @@
 /** The table within the lines of a file: its heads and its rows. */
 import { type Field, InvalidFileError, type Line, nothingBelow, type Sheet, textIn, type Work } from "./lines.ts";
-import { footerTest, hasGap, isHead, isValue, nearMax, tableStart } from "./table-start.ts";
+import { type Footer, type TableEnd, tableEnd } from "./table-end.ts";
+import { extentOf, isComment, nearMax, roleOf, tableStart } from "./table-start.ts";
 import { Occurrences } from "./warnings.ts";
 
 const isFilled = (field: Field): boolean => textIn(field).trim() !== "";
@@ -15,7 +16,7 @@ const footerLinesMax = 10;
 interface StartChoices {
   readonly hasHead?: boolean | undefined;
   readonly skip?: number | undefined;
-  readonly footer?: "keep" | undefined;
+  readonly footer?: Footer | undefined;
 }
 
 function* sampleOf(lines: Iterable<Line>, skip: number, dropsComments: boolean): Work<readonly Line<string>[]> {
@@ -33,34 +34,29 @@ function* sampleOf(lines: Iterable<Line>, skip: number, dropsComments: boolean):
   return sample;
 }
 
-/** Finds the table. Throws if there is none. */
+/** Finds the table. Throws if there is none, or if its first line may be a header or a row. `trims` asks for values without outer spaces. */
 export function* sheetOf(
-  lines: () => Iterable<Line>,
+  lines: (trims: boolean) => Iterable<Line>,
   { hasHead: headChoice, skip, footer }: StartChoices,
 ): Work<Sheet> {
   const guessesStart = headChoice !== false && skip === undefined;
-  const sample = yield* sampleOf(lines(), skip ?? 0, guessesStart);
+  const sample = yield* sampleOf(lines(false), skip ?? 0, guessesStart);
   const start = guessesStart ? yield* tableStart(sample) : 0;
   if (sample[start] === undefined) throw nothingBelow(skip);
   const { number: firstNumber, fields: first } = sample[start];
   const below = sample.slice(start + 1, start + 1 + nearMax).map(({ fields }) => fields);
-  const hasHead = headChoice ?? isHead(first, below);
+  const role = headChoice === undefined ? roleOf(first, below) : null;
+  if (role === "either")
+    throw new InvalidFileError(
+      `Line ${firstNumber} (“${shown(sample[start]).slice(0, 40)}”) may be the names of the columns, or a row. Set the option header to true or false.`,
+    );
+  const hasHead = headChoice ?? role === "header";
+  const firstRow = hasHead ? (below[0] ?? []) : first;
   // A space after each separator of the head is not part of the values either.
   const isSpaced = first.length > 1 && first.slice(1).every((text) => text.startsWith(" "));
-  const isFooter =
-    headChoice !== false && footer !== "keep" && below.length > 1
-      ? footerTest(below.slice(0, Math.max(1, below.length >> 1)))
-      : () => false;
-  // Among texts, only an address or a name that recurs in its column casts doubt on a header.
-  const isLikeRow = first.some(
-    (text, place) =>
-      /\w@\w+\.|^https?:/.test(text) ||
-      (/\p{L}{2}/u.test(text) && below.some((row) => row[place] === text && row[0] !== first[0])),
-  );
-  const isSure = headChoice !== undefined || (hasHead && !isLikeRow && !first.some(isValue));
-  const guess = `Line ${firstNumber} ${first.some(isValue) ? "has numbers or dates" : "looks like a row"}, ${hasHead ? "but was read as the names of the columns. If it is a row, choose no header" : "so the file was read without names. If they are names, choose a header"}.`;
-  let [skipped, skippedText] = [new Occurrences(), ""];
-  let [empty, blank, trimmed] = [new Occurrences(), new Occurrences(), new Occurrences()];
+  const names = first.map((text) => text.trim());
+  let [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
+  let end: TableEnd | undefined;
 
   function leaveOut(line: Line): null {
     skipped.add(line.number, "");
@@ -68,40 +64,39 @@ export function* sheetOf(
     return null;
   }
 
-  function rowOf(line: Line): Line | null {
+  /** Returns whether a line among the rows is a comment, or the header again, as in concatenated files. */
+  function isAside({ fields }: Line): boolean {
+    const text = textIn(fields[0]);
+    if (headChoice === false) return false;
+    if (fields.length < first.length || text === "```") return isComment([text]);
+    const isLikeHead = hasHead && first.length > 1 && (text === first[0] || text === names[0]);
+    return (
+      isLikeHead && fields.length === first.length && names.every((name, at) => textIn(fields[at]).trim() === name)
+    );
+  }
+
+  const isRow = (line: Line): boolean =>
+    line.number >= firstNumber + (hasHead ? 1 : 0) && line.fields.some(isFilled) && !isAside(line);
+
+  function* allRows(): Generator<Line | null> {
+    for (const line of lines(isSpaced)) yield isRow(line) ? line : null;
+  }
+
+  /** The number of fields in the shortest row so far. A writer that omits empty fields at the end of a row does so in every row. */
+  let widthMin = extentOf(first);
+  function checked(line: Line): Line {
     const { number, fields } = line;
     if (hasHead && fields.length > first.length && fields.slice(first.length).some(isFilled))
       throw new InvalidFileError(
         `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, put values that contain it in quotes, or skip the lines above the table.`,
       );
-    // Concatenated files repeat their header.
-    if (
-      hasHead &&
-      first.length > 1 &&
-      fields.length === first.length &&
-      textIn(fields[0]) === first[0] &&
-      first.every((text, at) => textIn(fields[at]) === text)
-    )
-      return leaveOut(line);
-    if (fields.length < first.length && headChoice !== false && /^#\D/.test(textIn(fields[0]))) return leaveOut(line);
-    return isSpaced ? { number, fields: fields.map((field) => withoutSpaces(field, number)) } : line;
-  }
-
-  function withoutSpaces(field: Field, number: number): Field {
-    if (typeof field !== "string" || field === field.trim()) return field;
-    trimmed.add(number, field);
-    return field.trim();
-  }
-
-  /** Returns the place among the last lines from which all are a footer. */
-  function footerStart(last: readonly Line[]): number {
-    // A total may be an error, or a formula without a result.
-    const valueIn = (field: Field): string => (typeof field === "object" && field.type === null ? "0" : textIn(field));
-    const texts = last.map(({ number, fields }) => ({ number, fields: fields.map(valueIn) }));
-    const startsFooter = (at: number): boolean =>
-      texts.slice(at).every((line, more) => isFooter(line.fields, more > 0 || hasGap(texts[at - 1], line)));
-    const from = texts.findIndex((_, at) => at > 0 && startsFooter(at));
-    return from < 0 ? last.length : from;
+    if (fields.length >= widthMin) return line;
+    if (line.lacksEnd === true)
+      throw new InvalidFileError(
+        `Line ${number} has ${fields.length} of ${first.length} values and no line break, so the file seems to be cut off. If it is complete, add a line break.`,
+      );
+    widthMin = fields.length;
+    return line;
   }
 
   const heads: string[] = [];
@@ -109,36 +104,32 @@ export function* sheetOf(
     heads.push(text.split(/\s+/).join(" ").split("\0").join("").trim());
     yield;
   }
+  const noHead = `Line ${firstNumber} was read as a row, because it is like those below it. If it names the columns, set the option header to true.`;
   return {
     heads,
     hasHead,
     remarks: () => [
       ...skipped.warning(`Left out: ${skippedText.slice(0, 200)}`, "line"),
       ...empty.warning("Empty lines were left out.", "line"),
-      ...blank.warning("Rows with only spaces or empty values were left out.", "line"),
-      ...trimmed.warning(
-        `Spaces around values were removed, because line ${firstNumber} has one after each separator.`,
-      ),
-      ...(isSure ? [] : [guess]),
+      ...(hasHead || headChoice === false ? [] : [noHead]),
+      ...(end?.remarks ?? []),
     ],
     *rows() {
-      [skipped, skippedText] = [new Occurrences(), ""];
-      [empty, blank, trimmed] = [new Occurrences(), new Occurrences(), new Occurrences()];
+      [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
       const last: Line[] = [];
-      for (const line of lines()) {
-        const isRow = line.number >= firstNumber + (hasHead ? 1 : 0) && line.fields.some(isFilled);
-        if (line.number < firstNumber && guessesStart && line.fields.some(isFilled)) leaveOut(line);
-        // Without a header, the rows begin with the file.
-        if (!isRow && line.number > (hasHead ? firstNumber : (skip ?? 0)) && !line.fields.some(isFilled)) {
-          // In a single column, an empty line may be a NULL.
-          if (first.length === 1) empty.add(line.number, "");
-          else if (line.fields.length > 1 || /[^ \t]/.test(textIn(line.fields[0]))) blank.add(line.number, "");
+      for (const line of lines(isSpaced)) {
+        if (isRow(line)) last.push(line);
+        else if (line.fields.some(isFilled)) {
+          if (line.number !== firstNumber && line.number > (skip ?? 0)) leaveOut(line);
         }
-        const row = isRow && last.push(line) > footerLinesMax ? last.shift() : undefined;
-        yield row === undefined ? null : rowOf(row);
+        // In a single column, an empty line may be a NULL.
+        else if (first.length === 1 && line.number > firstNumber) empty.add(line.number, "");
+        const row = last.length > footerLinesMax ? last.shift() : undefined;
+        yield row === undefined ? null : checked(row);
       }
-      const end = footerStart(last);
-      for (const [at, line] of last.entries()) yield at < end ? rowOf(line) : leaveOut(line);
+      if (footer === "drop" || (footer === undefined && headChoice !== false))
+        end ??= yield* tableEnd(last, firstRow, allRows, footer);
+      for (const line of last) yield end !== undefined && line.number >= end.below ? leaveOut(line) : checked(line);
     },
   };
 }

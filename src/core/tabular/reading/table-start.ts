@@ -1,8 +1,10 @@
-/** Tells the lines of a table from the notes around it, and its header from its rows. */
-import { isMissing } from "./column-types.ts";
+/**
+ * Finds the line at which a table begins, and tells a header from a row. Lines are left out only if they can't be rows: they are comments
+ * or labels, an empty line sets them apart, or a header follows them. A header is proven by a name above a column of numbers or dates.
+ */
 import { dateIn } from "./dates.ts";
-import type { Line, Work } from "./lines.ts";
-import { plainScale, writtenNumber } from "./numbers.ts";
+import { InvalidFileError, type Line, type Work } from "./lines.ts";
+import { isMissing, plainScale, writtenNumber } from "./numbers.ts";
 
 /** The texts of a line that is not empty. */
 export type Texts = readonly string[];
@@ -15,27 +17,29 @@ export function commonest(numbers: readonly number[]): readonly [number: number,
 }
 
 /** Returns the kind of a value, or null for ordinary text. */
-function kindOf(text = ""): "year" | "number" | "amount" | "code" | "date" | null {
+export function kindOf(text = ""): "number" | "date" | "address" | null {
+  if (/\w@\w[\w-]*\.\w|^https?:/.test(text.slice(0, 200))) return "address";
   if (!/\d/.test(text)) return null;
-  if (/^\s*(?:19|20)\d\d\s*$/.test(text)) return "year";
-  if (plainScale(text) >= 0) return "number";
-  const number = writtenNumber(text, ".") ?? writtenNumber(text, ",");
-  if (number !== null) return number.unit === "" ? "number" : "amount";
-  if (/^(?:\d+|(?:\d+\.){3}\d+|\d\d?:\d\d(?::\d\d)?|\+\d[\d ]{6,})$/.test(text.trim())) return "code";
+  const bare = text.trim().replace(/%$/, "");
+  if (plainScale(bare) >= 0 || (writtenNumber(bare, ".") ?? writtenNumber(bare, ",")) !== null) return "number";
+  if (/^(?:(?:\d+\.){3}\d+|\d\d?:\d\d(?::\d\d)?|\+\d[\d ]{6,})$/.test(bare)) return "number";
   return /^\d{4}-\d\d-\d\d/.test(text) || (dateIn(text, "dmy") ?? dateIn(text, "mdy")) !== null ? "date" : null;
 }
 
 export const isValue = (text: string | undefined): boolean => kindOf(text) !== null;
-const isFilled = (text: string): boolean => text.trim() !== "";
-const isWord = (text = ""): boolean => !isMissing(text) && !isValue(text);
-const filledIn = (texts: Texts): number => texts.filter(isFilled).length;
-const extentOf = (texts: Texts): number => texts.findLastIndex(isFilled) + 1;
-const isLabeled = ([first = "", second = ""]: Texts): boolean =>
-  /^(?:#.|\/\/)|:\s*$/.test(first) && !second.endsWith(":");
-const isComment = ([first = ""]: Texts): boolean => /^(?:# |##[^#])/.test(first);
+export const isWord = (text = ""): boolean => !isMissing(text) && !isValue(text);
+const isFilled = (text = ""): boolean => text.trim() !== "";
+const isYear = (text = ""): boolean => /^\s*(?:19|20)\d\d\s*$/.test(text);
+export const filledIn = (texts: Texts): number => texts.filter(isFilled).length;
+export const extentOf = (texts: Texts): number => texts.findLastIndex(isFilled) + 1;
+const isLabeled = ([first = "", second = ""]: Texts): boolean => /:\s*$/.test(first) && !second.endsWith(":");
+/** The fences of a block of Markdown count as comments. */
+export const isComment = ([first = ""]: Texts): boolean => /^(?:# |##[^#]|\/\/ |```\w*$)/.test(first);
 
-/** The number of neighboring lines with which a possible header is compared. */
+/** The number of lines below a possible header with which it is compared. */
 export const nearMax = 20;
+/** The number of lines below the titles among which a header is searched. */
+const preambleLinesMax = 1000;
 
 /** Returns the places of the columns in which most of some rows have values. */
 function valuePlaces(rows: readonly Texts[]): readonly number[] {
@@ -45,147 +49,104 @@ function valuePlaces(rows: readonly Texts[]): readonly number[] {
   return places.filter((place) => share(place) > 0);
 }
 
-/** Returns whether a line names the columns of the rows below it. Its numbers and dates must differ from theirs. */
-export function isHead(line: Texts, rows: readonly Texts[]): boolean {
-  const places = [...line.keys()].filter((place) => isValue(line[place]));
-  const unlike = places.filter((place) => {
-    const kind = kindOf(line[place]);
-    const below = rows.map((row) => row[place] ?? "").filter((text) => !isMissing(text));
-    if (kind === "year") return below.length === 0 || below.some((text) => kindOf(text) !== "year");
-    return kind !== "number" && below.length > 0 && below.every((text) => kindOf(text) !== kind);
-  });
-  const named = valuePlaces(rows).filter((place) => isWord(line[place])).length;
-  if (places.length - unlike.length <= Math.max(0, named - 1) && places.length < line.length) return true;
-  // A series of sizes or years, above numbers of another length or beside a name for a column of values.
-  const steps = new Set(places.slice(1).map((place, at) => Number(line[place]) - Number(line[places[at] ?? 0])));
-  const isSeries = steps.size === 1 && ([...steps][0] ?? 0) > 0;
-  const isApart = places.every((place) => rows.every((row) => row[place]?.length !== line[place]?.length));
-  if (rows.length === 0 || places.length < 2) return false;
-  return (
-    unlike.length === places.length ||
-    (isSeries && (named > 0 || (isApart && places.length > 2 && places.length < line.length)))
-  );
-}
-
-/** Returns the place of the first line that is not a title or a comment. */
-function afterTitles(lines: readonly Texts[]): number {
-  const plain = lines.filter((line) => !isComment(line) && !isLabeled(line) && !isTotal(line));
-  // A preamble may be longer than its table, so the width of the last lines counts too.
-  const [last, times] = commonest(plain.slice(-5).map(filledIn));
-  const usual = Math.max(commonest(plain.map(filledIn))[0], times > 2 ? last : 0);
-  const isTitle = (line: Texts): boolean => {
-    const filled = filledIn(line);
-    const isAlone = filled === 1 && usual > 1 && (usual > 2 || isFilled(line[0] ?? ""));
-    return isComment(line) || isAlone || filled * 2 < usual || (isLabeled(line) && extentOf(line) < usual);
-  };
-  return Math.max(
-    0,
-    lines.findIndex((line) => !isTitle(line)),
-  );
-}
-
-/** Returns the number of lines that a record takes. */
-function heightOf({ fields }: Line<string>): number {
-  let height = 1;
-  for (const text of fields) for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) height++;
-  return height;
+/** Returns whether a line names the columns of the rows below it, is one of them, or may be either. */
+export function roleOf(line: Texts, rows: readonly Texts[]): "header" | "row" | "either" {
+  const places = valuePlaces(rows);
+  const named = places.filter((place) => isWord(line[place]));
+  const own = [...line.keys()].filter((place) => isValue(line[place]));
+  if (own.length < named.length) return "header";
+  if (own.length === 0) {
+    // A first column without a name is an index.
+    if (places.some((place) => place > 0)) return "row";
+    const recurs = (text: string, place: number): boolean =>
+      /\p{L}{2}/u.test(text) && rows.some((row) => row[place] === text && row[0] !== line[0]);
+    return line.some(recurs) ? "either" : "header";
+  }
+  // Dates above numbers, and years above other values, name periods.
+  const isAbove = (place: number, test: (text?: string) => boolean): boolean => rows.some((row) => test(row[place]));
+  const isDate = (text?: string): boolean => kindOf(text) === "date";
+  if (own.every((place) => isDate(line[place]) && places.includes(place) && !isAbove(place, isDate))) return "header";
+  const isOther = (text = ""): boolean => !isMissing(text) && !isYear(text);
+  if (!own.every((place) => isYear(line[place]) && isAbove(place, isOther))) return "row";
+  const steps = own.slice(1).map((place, at) => Math.abs(Number(line[place]) - Number(line[own[at] ?? 0])));
+  return named.length > 0 || (steps.length > 0 && steps.every((step) => step === 1)) ? "header" : "either";
 }
 
 /** Returns whether there is an empty line between two lines. */
-export const hasGap = (above: Line<string> | undefined, line: Line<string> | undefined): boolean =>
-  above !== undefined && line !== undefined && line.number > above.number + heightOf(above);
+export function hasGap(above: Line<string> | undefined, line: Line<string> | undefined): boolean {
+  if (above === undefined || line === undefined) return false;
+  let below = above.number + 1;
+  for (const text of above.fields) for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) below++;
+  return line.number > below;
+}
 
-/** Returns whether the line at `at` is a header, and the lines from `start` up to it are a preamble. */
+const textsOf = (sample: readonly Line<string>[], from: number, count: number): readonly Texts[] =>
+  sample.slice(from, from + count).map(({ fields }) => fields);
+
+/** Returns the place of the first line that is not a comment, a label, or a title that is alone in its line. */
+function afterTitles(sample: readonly Line<string>[]): number {
+  const lines = textsOf(sample, 0, sample.length);
+  const plain = lines.filter((line) => !isComment(line) && !isLabeled(line));
+  // A preamble may be longer than its table, so the width of the last lines counts too.
+  const [last, times] = commonest(plain.slice(-5).map(filledIn));
+  const usual = Math.max(commonest(plain.map(filledIn))[0], times > 2 ? last : 0);
+  const isNote = (line: Texts): boolean => isComment(line) || (isLabeled(line) && extentOf(line) < usual);
+  const isAlone = (line: Texts): boolean => filledIn(line) === 1 && usual > 1 && (usual > 2 || isFilled(line[0]));
+  let start = lines.findIndex((line) => !isNote(line) && !isAlone(line));
+  const rows = textsOf(sample, start + 1, nearMax);
+  if (start < 0 || roleOf(lines[start] ?? [], rows) !== "row") return Math.max(0, start);
+  // Above a row, a value that is alone in its line is a row too, unless it is a word in a column of numbers or dates.
+  const places = valuePlaces(textsOf(sample, start, nearMax));
+  const fits = (line: Texts): boolean => !isNote(line) && !places.some((place) => isWord(line[place]));
+  while (start > 0 && fits(lines[start - 1] ?? []) && !hasGap(sample[start - 1], sample[start])) start--;
+  return start;
+}
+
+/** Returns whether the line at `at` is a header, and the lines from `start` up to it are a preamble. Throws if they may be. */
 function endsPreamble(sample: readonly Line<string>[], start: number, at: number): boolean {
-  const textsOf = (from: number, to: number): readonly Texts[] => sample.slice(from, to).map(({ fields }) => fields);
-  const [first = [], previous = [], line = [], next] = [start, at - 1, at, at + 1].map(
-    (place) => sample[place]?.fields,
-  );
-  if (next === undefined || line.some(isValue) || filledIn(line) < 2 || isLabeled(line)) return false;
+  const [first = [], line = []] = [sample[start]?.fields, sample[at]?.fields];
   const extent = extentOf(line);
-  const isWider = extent > Math.max(extentOf(first), extentOf(previous));
-  const isOtherWidth = isWider || (line.length !== first.length && line.length !== previous.length);
-  const isApart = hasGap(sample[at - 1], sample[at]) && !hasGap(sample[at], sample[at + 1]);
-  const isMarked = isLabeled(previous) && (isLabeled(first) || first.length !== line.length || at - start === 1);
-  if (!isApart && !isMarked && !isOtherWidth && !next.some(isValue)) return false;
-
-  // The line must name every column of values below it, and no line above it may look like one of those rows.
-  const rows = textsOf(at + 1, at + 1 + nearMax);
+  const isApart = hasGap(sample[at - 1], sample[at]);
+  const isMarked = isLabeled(first) || (first[0]?.startsWith("#") === true && first.length !== line.length);
+  const mayBeHead = !isMarked && !first.some(isValue);
+  // A line that may be the header itself gives way only to a fuller one.
+  if (mayBeHead && filledIn(first) >= filledIn(line) && !(isApart && extentOf(first) !== extent)) return false;
+  if (filledIn(line) < 2 || isLabeled(line) || line.some(isValue)) return false;
+  const rows = textsOf(sample, at + 1, nearMax);
   const places = valuePlaces(rows);
+  const namesAll = (texts: Texts): boolean =>
+    extentOf(texts) >= commonest(rows.map(extentOf))[0] && places.every((place) => isWord(texts[place]));
+  if (rows.length === 0 || !namesAll(line)) return false;
+
+  const above = textsOf(sample, start, at - start).filter((texts) => !isLabeled(texts));
+  if (above.length === 0) return true;
+  // A table is not the preamble of another. A few lines with two values each are a list of facts.
+  const isList = filledIn(first) <= 2 && extentOf(first) < extent && above.length <= nearMax;
+  const isEven = above.length > 1 && above.every((texts) => extentOf(texts) === extentOf(first));
+  if (mayBeHead && isApart && isEven && !isList) return false;
+  const isWider = above.every((texts) => extentOf(texts) < extent);
+  if (isWider && (isApart || isMarked)) return true;
   const isRow = (texts: Texts): boolean =>
-    !isLabeled(texts) &&
     extentOf(texts) <= extent &&
-    places.filter((place) => isValue(texts[place])).length * 2 > places.length;
-  if (extent < commonest(rows.map(extentOf))[0] || !places.every((place) => isWord(line[place]))) return false;
-  const recurs = (row: Texts): boolean =>
-    row.some(isValue) && line.some((text, place) => isFilled(text) && text === row[place]);
-  if (!isMarked && !isOtherWidth && (rows.some(recurs) || new Set(line.filter(isFilled)).size < extent - 1))
-    return false;
-  const isHeaded = !isLabeled(first) && !first.some(isValue);
-  if (
-    !(isApart && (isOtherWidth || (!isHeaded && at - start < nearMax))) &&
-    textsOf(Math.max(start, at - nearMax), at).some(isRow)
-  )
-    return false;
-
-  // A summary below a table is not the table.
-  const isLonger = sample.length - at > at - start;
-  const followsTable =
-    isHeaded &&
-    textsOf(start + 1, start + 3).every(
-      (texts) => !isLabeled(texts) && extentOf(texts) === extentOf(first) && texts.some(isValue),
+    places.filter((place) => isValue(texts[place]) && rows.some((row) => kindOf(row[place]) === kindOf(texts[place])))
+      .length *
+      2 >
+      places.length;
+  const hasRows = above.slice(-nearMax).some(isRow);
+  if (places.length === 0 ? isWider && rows.length > 1 : hasRows && isApart && !mayBeHead)
+    throw new InvalidFileError(
+      `The table may begin in line ${sample[start]?.number} or in line ${sample[at]?.number}. Set the option skip to the number of lines above it.`,
     );
-  if (followsTable && !isLonger && (extent <= extentOf(first) || (extentOf(first) > 2 && at - start > nearMax)))
-    return false;
-
-  // Without values below, only the layout tells a header from a row.
-  if (places.length === 0)
-    return (
-      (isMarked && isLabeled(first)) ||
-      (isApart ? (isOtherWidth || !isHeaded) && (isLonger || isWider) : isWider && at - start > 1 && rows.length > 1)
-    );
-  const isAccount = /\d\d/.test(first.join()) && next.some((text) => kindOf(text) === "date");
-  const isRepeated = places.some((place) => line[place] === previous[place]);
-  return (
-    isMarked ||
-    isOtherWidth ||
-    (isApart && isLonger) ||
-    (places.length > 1 && !isRepeated && (isApart || !isHeaded || at - start > 1 || isAccount))
-  );
+  return places.length > 0 && !hasRows && (!mayBeHead || first.length > line.length || !namesAll(first));
 }
 
 /** Returns the place at which the table begins among the first lines that are not empty. */
 export function* tableStart(sample: readonly Line<string>[]): Work<number> {
-  let start = afterTitles(sample.map(({ fields }) => fields));
-  for (let at = start + 1; at < sample.length; at++) {
+  let start = afterTitles(sample);
+  const end = Math.min(sample.length, start + preambleLinesMax);
+  for (let at = start + 1; at < end; at++) {
     if (endsPreamble(sample, start, at)) start = at;
     yield;
   }
   return start;
-}
-
-/** Returns whether a line is a sum, or the end of a block of Markdown. */
-const isTotal = ([first = "", ...others]: Texts): boolean =>
-  /^(?:```|(?:grand |sub)?total:?|summe?:?|gesamt(?:summe|ergebnis)?:?)$/i.test(first.trim()) &&
-  others.every((text) => !isFilled(text) || isValue(text));
-
-/** Returns a test for the lines at the end of a table with these first rows. `isApart`: an empty line or a note is above the line. */
-export function footerTest(rows: readonly Texts[]): (line: Texts, isApart: boolean) => boolean {
-  const startsWithValue = valuePlaces(rows).includes(0);
-  const [usual] = commonest(rows.map(filledIn));
-  return (line, isApart) => {
-    const [first, filled] = [line.find(isFilled) ?? "", filledIn(line)];
-    if (
-      isTotal(line) ||
-      (filled === 1 && usual > 1 && (isComment(line) || (isApart && usual > 2 && /\S \S/.test(line[0] ?? ""))))
-    )
-      return true;
-    if (!startsWithValue || !isWord(first) || isValue(line[0])) return false;
-    const isSum = /\btota|^sum|^gesamt|balance|saldo|solde|kontostand/i.test(first);
-    if (!isFilled(line[0] ?? "")) return isSum && filled < usual && rows.every((row) => isValue(row[0]));
-    return (
-      usual > 1 &&
-      (isSum || isLabeled(line) || (filled < usual && (isApart || (filled === 1 && first.trim().includes(" ")))))
-    );
-  };
 }

@@ -1,4 +1,4 @@
-/** The guesses and losses of an import, by column and kind. */
+/** The values or lines that a warning or a refusal is about. */
 
 /** The values of one kind: how many there are, and the first of them. */
 export class Occurrences {
@@ -11,25 +11,14 @@ export class Occurrences {
     if (this.count++ === 0) [this.line, this.example] = [line, [...example.trim().slice(0, 40)].join("")];
   }
 
-  /** Returns a sentence about them with their count and first line, or nothing if there are none. `{}` stands for the first value. */
+  /** Returns a sentence with the first value in the place of `{}`. */
+  fill(sentence: string): string {
+    return sentence.replace("{}", () => this.example);
+  }
+
+  /** Returns a sentence about them with their count and first line, or nothing if there are none. */
   warning(sentence: string, noun = "value"): readonly string[] {
     const where = this.count === 1 ? `1 ${noun}, at` : `${this.count} ${noun}s, the first at`;
-    return this.count === 0 ? [] : [`${sentence.replace("{}", () => this.example)} (${where} line ${this.line})`];
-  }
-}
-
-/** The warnings about one column. A kind is the rest of a sentence that begins with the column's name. */
-export class Warnings {
-  readonly #kinds = new Map<string, Occurrences>();
-
-  /** @example warnings.add("has errors such as {}, which become NULL.", 7, "#DIV/0!") */
-  add(kind: string, line: number, example: string): void {
-    const found = this.#kinds.get(kind) ?? new Occurrences();
-    if (found.count === 0) this.#kinds.set(kind, found);
-    found.add(line, example);
-  }
-
-  list(): readonly string[] {
-    return [...this.#kinds].flatMap(([kind, found]) => found.warning(kind));
+    return this.count === 0 ? [] : [`${this.fill(sentence)} (${where} line ${this.line})`];
   }
 }

@@ -34,10 +34,7 @@ test("importing a gzipped CSV file creates a table, and the response lists the i
       { name: "Day", type: "TEXT" },
       { name: "Note", type: "TEXT" },
     ],
-    warnings: [
-      "Price has numbers such as “1.234,5”, whose grouping marks were removed. (1 value, at line 2)",
-      "Day has dates: 31.01.2026 becomes 2026-01-31. (2 values, the first at line 2)",
-    ],
+    warnings: ["Day has dates: 31.01.2026 becomes 2026-01-31. (2 values, the first at line 2)"],
   });
   expect(await values('SELECT * FROM "my prices"')).toEqual([
     [1, "0123", 1234.5, "2026-01-31", "5 €"],
@@ -45,10 +42,12 @@ test("importing a gzipped CSV file creates a table, and the response lists the i
   ]);
 });
 
-test("an import with footer=keep stores a last row that looks like a total", async () => {
+test("the import option footer decides whether a last row that may be a total is stored", async () => {
   const file = "company,price\nShell,1\nBP,2\nEni,4\nTotal,7\n";
   expect(await post("table=without_footer", file)).toContain('"rows":3');
   expect(await post("table=with_footer&footer=keep", file)).toContain('"rows":4');
+  expect(await post("table=unsure", "a,b\nx,5\nTotal,5\n")).toMatch(/^400 Line 3 .* footer to keep or drop/);
+  expect(await post("table=unsure&footer=drop", "a,b\nx,5\nTotal,5\n")).toContain('"rows":1');
 });
 
 test("an import infers column types from the whole file, including its last line", async () => {
@@ -102,20 +101,20 @@ test("an import into an existing table matches columns by name or position, and 
   );
 });
 
-test("an import into an existing table warns about values that don't fit the declared column types", async () => {
-  await db.exec("CREATE TABLE ledger(amount DECIMAL, code INTEGER, day DATE, version TEXT)");
-  const { warnings } = await db.import(
-    "ledger",
-    "amount,code,day,version\n($1.50),007,2026-01-05,1.10\nopen,8,2026-01-06,1.1\n",
-  );
-  expect(warnings).toEqual([
-    "amount is a column of numbers, but has text such as “open”. (1 value, at line 3)",
-    "amount has amounts such as “($1.50)”, whose unit was removed. (1 value, at line 2)",
-    "code has codes such as “007”, whose digits a column of numbers doesn't keep. (1 value, at line 2)",
-  ]);
-  expect(await values("SELECT amount, version FROM ledger")).toEqual([
-    [-1.5, "1.10"],
-    ["open", "1.1"],
+test("an import into an existing table refuses values that don't fit the declared types, and stores no row", async () => {
+  await db.exec("CREATE TABLE ledger(amount DECIMAL, code INTEGER, day DATE, version TEXT, is_paid BOOLEAN)");
+  const start = "amount,code,day,version,is_paid\n($1.50),7,2026-01-05,1.10,TRUE\n";
+  for (const [line, message] of [
+    ["open,8,2026-01-06,1.1,false", "amount takes numbers, but “open” is not a number."],
+    ["2,008,2026-01-06,1.1,false", "code takes numbers, but “008” would lose its leading zeros."],
+    ["2,8,06/01/2026,1.1,false", "day takes dates, but “06/01/2026” may have the day or the month first."],
+    ["2,8,2026-01-06,1.1,maybe", "is_paid takes true, false, 1 and 0, but has “maybe”."],
+  ])
+    expect(await post("table=ledger", `${start}${line}\n`)).toContain(`400 Line 3: ${message}`);
+  await post("table=ledger&types=,integer&dates=dmy", `${start}2,008,06/01/2026,1.1,false\n`);
+  expect(await values("SELECT amount, code, date(day), version, is_paid + 0 FROM ledger")).toEqual([
+    [-1.5, 7, "2026-01-05", "1.10", 1],
+    [2, 8, "2026-01-06", "1.1", 0],
   ]);
 });
 
@@ -123,7 +122,7 @@ test("an import reports the line that violates a constraint, and rolls back all 
   await db.exec("CREATE TABLE strict(id INTEGER PRIMARY KEY, name TEXT)");
   const file = `id,name\n0,"two\nlines"\n${numbered(10_000)}17,again\n10001,more\n`;
   expect(await post("table=strict", file)).toBe("400 Line 10004: UNIQUE constraint failed: strict.id");
-  expect(await post("table=strict", "id,name\n1,a\nx,b\n")).toBe("400 Line 3: datatype mismatch");
+  expect(await post("table=strict", "id,name\n1,a\n1.5,b\n")).toBe("400 Line 3: datatype mismatch");
   expect(await values("SELECT count(*) FROM strict")).toEqual([[0]]);
 });
 
@@ -252,10 +251,12 @@ test("db.import accepts strings, bytes and streams, and unlike /db/import needs 
   onTestFinished(() => own.close());
   const bytes = Buffer.from("a;b\n1.234;x\n");
   expect(await own.import("t", bytes, { decimal: ".", separator: ";" })).toMatchObject({ created: true, rows: 1 });
-  await own.import("t", new Blob([bytes]).stream());
+  await own.import("t", new Blob([bytes]).stream(), { decimal: "," });
   await own.import("t", '{"a":2}');
   const headers = { Authorization: `Basic ${btoa("writer:p")}` };
-  expect((await own.fetch("/db/import?table=t", { method: "POST", body: bytes, headers })).status).toBe(200);
+  expect((await own.fetch("/db/import?table=t&decimal=comma", { method: "POST", body: bytes, headers })).status).toBe(
+    200,
+  );
   expect((await own.fetch("/db/import?table=t", { method: "POST", body: bytes })).status).toBe(401);
   expect((await own.query("SELECT a FROM t")).map(({ a }) => a)).toEqual([1.234, 1234, 2, 1234]);
   await expect(own.import("t", "people.csv")).rejects.toMatchObject({ code: "ARGS_INVALID" });

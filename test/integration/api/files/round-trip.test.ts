@@ -76,7 +76,7 @@ test.each([true, false])(
 
 test("a CSV import restores both BLOBs and strings in a column without a declared type", async () => {
   await reset("CREATE TABLE a(x); CREATE TABLE b(x); INSERT INTO a VALUES('tea'), (x'00')");
-  expect(await imported("header=true", await exported("fmt=csv"))).toEqual([expect.stringContaining("read as BLOBs")]);
+  expect(await imported("header=true", await exported("fmt=csv"))).toEqual([]);
   expect(await stored("b", ["x"])).toEqual(await stored("a", ["x"]));
 });
 

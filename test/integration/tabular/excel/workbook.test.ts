@@ -70,30 +70,34 @@ test.each([
 test("an Excel import warns that a column is text because its number format pads with zeros", async () => {
   expect(await imported(column([numberCell(1234, 1), numberCell(90210, 1)], { formats: ["00000"] }))).toMatchObject({
     rows: [["01234"], ["90210"]],
-    warnings: [expect.stringContaining("x is text because the workbook formats a number as the code “01234”.")],
+    warnings: [expect.stringContaining("x is text because the file marks “01234” as text.")],
   });
 });
 
-test("an Excel import stores error cells and uncomputed formulas as NULL, and counts them in warnings", async () => {
-  const cells = ['<c t="e"><v>#DIV/0!</v></c>', "<c><f>1+1</f><v/></c>", "<c><f>1+1</f><v>2</v></c>", "<c><f/></c>"];
-  expect(await imported(column(cells))).toMatchObject({
-    rows: [[null], [null], [2], [null]],
-    warnings: [
-      "x has errors such as #DIV/0!, which become NULL. (1 value, at line 2)",
-      expect.stringMatching(/^x has formulas without a stored result.*\(2 values, the first at line 3\)$/),
-    ],
+test("an Excel import stores error cells as NULL, and counts them in a warning", async () => {
+  expect(await imported(column(['<c t="e"><v>#DIV/0!</v></c>', "<c><f>1+1</f><v>2</v></c>"]))).toMatchObject({
+    rows: [[null], [2]],
+    warnings: ["x has errors such as #DIV/0!, which become NULL. (1 value, at line 2)"],
   });
-  const uncomputed = column(["<c><f>1+1</f><v>0</v></c>"], { settings: '<calcPr fullCalcOnLoad="1"/>' });
-  expect(await imported(uncomputed)).toMatchObject({ rows: [[0]], warnings: [expect.stringContaining("placeholder")] });
 });
 
-test("an Excel import omits a total row even if its formula has no stored result", async () => {
+test.each([
+  ["<c><f>1+1</f><v/></c>", ""],
+  ["<c><f>1+1</f><v>0</v></c>", '<calcPr fullCalcOnLoad="1"/>'],
+])("an Excel import refuses the formula %s, which was never computed", async (cell, settings) => {
+  expect(await imported(column([cell], { settings }))).toMatchObject({
+    status: 400,
+    warnings: [expect.stringContaining("Line 2: x has the formula =1+1, which was never computed.")],
+  });
+});
+
+test("an Excel import with footer=drop omits a total row whose formula has no stored result", async () => {
   const rows = [
     [textCell("item"), textCell("price")],
     ...["tea", "cup"].map((item) => [textCell(item), numberCell(2)]),
     [textCell("Total"), "<c><f>SUM(B2:B3)</f></c>"],
   ];
-  expect((await imported(zipped(partsOf({ sheets: { Data: rowsXml(rows) } })))).rows.flat()).toEqual([
+  expect((await imported(zipped(partsOf({ sheets: { Data: rowsXml(rows) } })), "footer=drop")).rows.flat()).toEqual([
     "tea",
     2,
     "cup",
@@ -135,9 +139,11 @@ describe("text cells in an Excel import", () => {
 
   test("an Excel import warns about text cells that look like numbers or dates, unless a type is chosen", async () => {
     expect((await imported(texts("1.10", "2"))).warnings).toEqual([
-      "x is text because the workbook has “1.10” as text. Choose the type real to compute with it. (2 values, the first at line 2)",
+      "x is text because the file marks “1.10” as text. To compute with it, choose real in the option types. (2 values, the first at line 2)",
     ]);
-    expect((await imported(texts("13.4.2024"))).warnings).toEqual([expect.stringContaining("x keeps dates like")]);
+    expect((await imported(texts("13.4.2024"))).warnings).toEqual([
+      expect.stringContaining("x keeps its dates as text"),
+    ]);
     expect((await imported(texts("1.10", "2"), "types=text")).warnings).toEqual([]);
   });
 
@@ -252,7 +258,7 @@ describe("a random workbook", () => {
           .replace(/(?:(?: 00:00:00)?\.000)?Z/, ""),
       ]),
   ];
-  const lost = fc.constantFrom<Drawn>(['<c t="e"><v>#N/A</v></c>', null], ["<c><f>A1</f></c>", null]);
+  const lost = fc.constant<Drawn>(['<c t="e"><v>#N/A</v></c>', null]);
   const books = fc.tuple(fc.boolean(), fc.integer({ min: 1, max: 6 })).chain(([is1904, length]) => {
     const kinds = kindsOf(is1904 ? Date.UTC(1904, 0, 1) : Date.UTC(1899, 11, 30));
     const cells = (kind: fc.Arbitrary<Drawn>) =>
@@ -290,7 +296,7 @@ describe("a random workbook", () => {
     );
   });
 
-  test("an Excel workbook with corrupted bytes is imported unchanged, imported with a warning, or rejected", async () => {
+  test("an Excel workbook with corrupted bytes is imported unchanged, or rejected", async () => {
     await fc.assert(
       fc.property(books, fc.nat(), fc.nat(255), async ({ values, parts, write }, place, bits) => {
         const whole = write(parts);
@@ -299,7 +305,7 @@ describe("a random workbook", () => {
         const { status, rows, warnings } = await imported(file);
         if (status !== 200)
           expect([status, ...warnings]).toEqual([400, expect.stringContaining("This file is damaged")]);
-        else if (!warnings.join().includes("wrong checksum")) expect(rows).toEqual(values);
+        else expect(rows).toEqual(values);
       }),
       { seed: 43, numRuns: 100 },
     );
@@ -330,15 +336,14 @@ test.each([
   expect(await imported(workbook(1, xml))).toMatchObject({ status: 400, warnings: [expect.stringMatching(/damaged/)] });
 });
 
-test("an Excel workbook with wrong ZIP checksums is imported with a warning", async () => {
+test.each([
+  [1, { status: 400, warnings: [expect.stringMatching(/damaged/)] }],
+  [0, { status: 200, rows: [[7]], warnings: [] }],
+])("an Excel workbook whose ZIP checksums are all %i is rejected, unless that means none", async (crc, answer) => {
   const file = Buffer.from(column([numberCell(7)]));
   for (let at = file.indexOf("PK\x01\x02"); at >= 0; at = file.indexOf("PK\x01\x02", at + 4))
-    file.writeUInt32LE(0, at + 16);
-  expect(await imported(file)).toEqual({
-    status: 200,
-    rows: [[7]],
-    warnings: [expect.stringMatching(/wrong checksum/)],
-  });
+    file.writeUInt32LE(crc, at + 16);
+  expect(await imported(file)).toMatchObject(answer);
 });
 
 describe.each([

@@ -6,8 +6,7 @@ const format = (code: string | number): Format =>
   typeof code === "string" ? formatOf(code) : (builtInFormats.get(code) ?? []);
 
 /** Returns a string as it is, and a number with its type. A warning adds an exclamation mark. */
-const shown = (cell: Cell): string =>
-  cell === "" ? "" : `${cell.type === "TEXT" ? "" : `${cell.type} `}${cell.text}${cell.loss === undefined ? "" : "!"}`;
+const shown = (cell: Cell): string => (cell === "" ? "" : `${cell.type === "TEXT" ? "" : `${cell.type} `}${cell.text}`);
 
 test.each<[string, string | number, string]>([
   ["1.5625", "[h]:mm:ss", "37:30:00"],
@@ -18,10 +17,10 @@ test.each<[string, string | number, string]>([
   ["1.7361111111111111E-5", "[ss].00", "00:00:01.500"],
   ["0", '[h]:mm;-[h]:mm;"-"', "00:00:00"],
   ["0.5", 20, "12:00:00"],
-  ["1.5", "h:mm AM/PM", "36:00:00!"],
-  ["400.5", "h:mm", "1901-02-03 12:00:00!"],
-  ["0", "yyyy-mm-dd", "00:00:00!"],
-  ["46027.5", "h:mm", "2026-01-05 12:00:00!"],
+  ["1.5", "h:mm AM/PM", "36:00:00"],
+  ["400.5", "h:mm", "1901-02-03 12:00:00"],
+  ["0", "yyyy-mm-dd", "00:00:00"],
+  ["46027.5", "h:mm", "2026-01-05 12:00:00"],
   ["0.000714", 47, "00:01:01.690"],
   ["46027.500001423614", "yyyy-mm-dd hh:mm:ss.000", "2026-01-05 12:00:00.123"],
   ["46027.500001423614", 22, "2026-01-05 12:00:00.123"],
@@ -29,12 +28,12 @@ test.each<[string, string | number, string]>([
   ["46027.999999999993", 22, "2026-01-06"],
   ["1", 14, "1900-01-01"],
   ["59", 14, "1900-02-28"],
-  ["60", 14, "1900-02-29!"],
+  ["60", 14, "1900-02-29"],
   ["61", 14, "1900-03-01"],
   ["-364", 14, "1898-12-31"],
   ["2958465", 14, "9999-12-31"],
-  ["20260105", 14, "INTEGER 20260105!"],
-  ["1e300", "[h]", "REAL 1e+300!"],
+  ["20260105", 14, "INTEGER 20260105"],
+  ["1e300", "[h]", "REAL 1e+300"],
   ["0.30000000000000004", 0, "REAL 0.30000000000000004"],
   ["1.1000000000000001", 0, "REAL 1.1"],
   ["2.0", 2, "INTEGER 2"],

@@ -1,7 +1,8 @@
 /** A leading space keeps a number off the fast paths without changing its meaning, so these tests compare it with and without one. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ColumnTally, columnTypes } from "../../../../src/core/tabular/reading/column-types.ts";
+import { ColumnTally } from "../../../../src/core/tabular/reading/column-tally.ts";
+import { markOf, storageOf } from "../../../../src/core/tabular/reading/column-types.ts";
 import { isLongFraction, numberIn } from "../../../../src/core/tabular/reading/numbers.ts";
 
 const marks = [".", ","] as const;
@@ -22,14 +23,8 @@ test("the fast path for long fractions gives the same SQL as the general parser"
 function verdictsOn(texts: readonly string[]): unknown {
   const tally = new ColumnTally(10_000, ",");
   for (const [line, text] of texts.entries()) tally.add(text, line + 1);
-  const noChoices = { type: undefined, dates: undefined };
-  return marks.map((mark) => ({
-    type: tally.numbers[mark].type,
-    votes: [tally.vote(false), tally.vote(true)],
-    remarks: columnTypes
-      .flatMap((type) => tally.remarks({ type, dates: null }, { mark, isDoubtful: true }, noChoices))
-      .map((remark) => remark.replace(/“.*”/, "")),
-  }));
+  const notation = { ...markOf([tally], ";"), separator: ";", chosenDates: undefined, provenDates: null };
+  return [notation, storageOf(tally, { name: "a", declared: undefined, chosen: undefined }, notation)];
 }
 
 test("the fast path for long fractions gives the same types and warnings as the general parser", async () => {

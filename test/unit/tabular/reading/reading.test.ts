@@ -65,7 +65,7 @@ describe("a CSV file", () => {
               .join("")
               .split(/\r\n?|\n/).length;
           expect([...csvLines(pieces.values(), separator, 10_000)]).toEqual(
-            rows.map((fields, at) => ({ number: numberAt(at), fields })),
+            rows.map((fields, at) => ({ number: numberAt(at), fields, lacksEnd: at === rows.length - 1 || undefined })),
           );
         },
       ),
@@ -103,24 +103,12 @@ describe("a CSV file", () => {
     expect(imported(text)).toEqual([...usual, "Left out: Prices · Total 1241.5 (2 lines, the first at line 1)"]);
   });
 
-  test.each(["Summe", "Gesamt", "Gesamtergebnis"])(
-    "a CSV import omits a last line with the German total %s and a currency amount",
-    (word) => {
-      const text = `a;b\nx;1.234,50 €\ny;0,50 €\n${word};1.235,00 €\n`;
-      expect(imported(text).slice(1, 3)).toEqual([
-        "('x','1.234,50 €'),('y','0,50 €')",
-        `Left out: ${word} 1.235,00 € (1 line, at line 4)`,
-      ]);
-    },
-  );
-
   test.each([
     ["a;b\nx;1.234,50 €\ny;-2\u00a0€", "('x',1234.50),('y',-2)"],
     ['a,b\nx,1.234 €\ny,"2,5 €"', "('x',1234),('y',2.5)"],
     ["a;b\nx;$1,234\ny;-$2.5", "('x',1234),('y',-2.5)"],
     ["a,b\nx,Rs.500\ny,$.5\nz,CHF 1'234.50-", "('x',500),('y',.5),('z',-1234.50)"],
-    ["a;b\nx;12,00 S\ny;5,00 H\nz;1,5 S", "('x',-12.00),('y',5.00),('z','1,5 S')"],
-    ["a,b\nx,5%\ny,1$2", "('x','5%'),('y','1$2')"],
+    ["a;b\nx;12,00 S\ny;5,00 H", "('x',-12.00),('y',5.00)"],
   ])("importing the CSV file %j into a REAL column converts its currency amounts to numbers", (text, stored) => {
     expect(imported(text, { types: [undefined, "REAL"] })[1]).toBe(stored);
   });
@@ -137,7 +125,6 @@ describe("a CSV file", () => {
     ["+49 30 1234\n+34 601 234 567", "TEXT", "('+49 30 1234'),('+34 601 234 567')"],
     ["18+\n65+", "TEXT", "('18+'),('65+')"],
     ["0.10000000000000001\n1.000000000000000056e-01", "REAL", "(0.10000000000000001),(1.000000000000000056e-01)"],
-    ["9223372036854775808\n1", "TEXT", "('9223372036854775808'),('1')"],
     ["1,5\n2,25", "REAL", "(1.5),(2.25)"],
     ["NA\nx'00'", "TEXT", "('NA'),('x''00''')"],
   ])("a CSV column with the values %j is imported as %s", (values, type, stored) => {
@@ -145,40 +132,21 @@ describe("a CSV file", () => {
   });
 
   test.each<[string, RegExp, Choices?]>([
-    ["a;b\nx;1.234\n", /^b .*“1.234”, which can be read in two ways.* \(1 value, at line 2\)$/],
-    ["a,b\nx,1\ny,2\nz,(3)\n", /^b .*“\(3\)”, which were read as numbers/],
-    ["a,b\nx,1\ny,2\nz,many\n", /^b is text because of “many”. \(1 value, at line 4\)$/],
-    ["a,b\nx,$1.50\ny,$2\n", /^b is text because of the unit in “\$1.50”. Choose the type real/],
-    ["a,b\nx,5%\n", /^b is text because of the unit in “5%”. \(/],
-    ['a,b,c\n1.5,2.5,"3,5"\n', /^c is text because of the decimal mark in “3,5”/],
-    ["Rent,2000,2010\nFood,120,130\nCar,300,310", /^Line 1 has numbers or dates, but was read as the names/],
-    ["a\n+100\n+250", /^a is text because “\+100” looks like a code. Choose the type real/],
-    ["a\n+1 000\n+2 500", /^a is text because “\+1 000” looks like a code/],
-    ["a;b\nx;12,00 S\ny;5,00 H", /^b is text because of the unit in “12,00 S”. Choose the type real/],
+    ["a,b\nx,9223372036854775808\n", /^b is text because “9223372036854775808” would be rounded/],
+    ['a,b,c\n1.5,2.5,"3,5"\n', /^c is text because “3,5” has another decimal mark/],
+    ["a\n+1 000\n+2 500", /^a is text because “\+1 000” may be a code/],
+    ["a;b\nx;601 234 567\n", /^b is text because “601 234 567” may be a code/],
+    ["colour,36,38,40\nred,1,2,3\n", /^Line 1 was read as a row.* set the option header to true/],
     ["prices.csv", /^This file has only one line/],
-    ["a,b\nx,01/02/2024\n", /^b keeps dates like 01\/02\/2024. Choose whether the day or the month is first/],
-    ["a,b\nx,13.02.2024\n", /^b keeps .* not a date in the order mdy/, { dates: "mdy" }],
-    ["a,b\nx,12/22/25\n", /^b has dates: 12\/22\/25 becomes 2025-12-22. Years with two digits/],
+    ["a,b\nx,12/22/25\n", /^b has dates: 12\/22\/25 becomes 2025-12-22/, { dates: "mdy" }],
     ["a,b\nx,1\ny,n/a\n", /^b .*“n\/a”, which become NULL/],
-    ["a,b\nx,1.10\ny,1.1\n", /^b has distinct texts that become one number.* line 3\)$/],
-    ["a,b\nx,0.12345678901234567890123\n", /^b .* which a REAL rounds/],
-    ["a,b\nx,9007199254740993\n", /^b .* which a REAL rounds/, { types: [undefined, "REAL"] }],
-    ["a;b\nx;192.168.100.200\ny;10.200.100.100\n", /^b is text because “192.168.100.200” looks like a code/],
-    ["a;b\nx;601 234 567\n", /^b is text because “601 234 567” looks like a code/],
-    ['a,b\nx,"101,102"\ny,103\n', /^b is text because “101,102” looks like a code/],
-    ['a,b\nx,"101,102,103"\ny,"205,310"\n', /^b is text because “101,102,103” looks like a code/],
-    ["a;b\n0,5;101,102\n", /^b .*“101,102”, which can be read in two ways/],
-    ['a,b\nx,"1,23,456.78"\n', /^b .* grouping marks were removed/],
-    ['a\tb\n"Big\t5\nPipe 3"\t6\nOther\t7\n', /^a .* A stray quote may have joined rows. \(1 value, at line 2\)$/],
     ["a,b\n1,2\na,b\n3,4\n", /^Left out: a b \(1 line, at line 3\)$/],
   ])("importing the CSV file %j produces a warning", (text, remark, choices = {}) => {
     expect(imported(text, choices).at(-1)).toMatch(remark);
   });
 
   test("a CSV import warns about every affected column, even if the value is on the last of 9,002 lines", () => {
-    const remarks = imported(`a,b,c,d,e,f,g\n${"1,1,1,1,1,1,1.1\n".repeat(9000)}x,x,x,x,x,x,1.10\n`, {
-      types: ["INTEGER"],
-    });
+    const remarks = imported(`a,b,c,d,e,f,g\n${"1,1,1,1,1,1,1.1\n".repeat(9000)}x,x,x,x,x,x,1.10\n`);
     expect(remarks.slice(-7).map((remark) => remark.replace(/ .*\(/, " ("))).toEqual(
       [..."abcdefg"].map((name) => `${name} (1 value, at line 9002)`),
     );
@@ -193,14 +161,13 @@ describe("a CSV file", () => {
     ["many leading comment lines", `${notes("# by, the, bank").repeat(30)}a;b\nx;y\n`, "a b", 1],
     ["many leading lines of prose", `${notes("Dear customer, hello")}a;b\nx;1\ny;2\n`, "a b", 2],
     ["an unclosed quote in a skipped line", '"Title\r\nx,y,z\r\na;b\r\n1;2\r\n', "a b", 1, { skip: 2 }],
-    ["one full-width line above the header", "Account,DE00,EUR\na,b,c\n2026-01-05,x,1\n", "a b c", 1],
-    ["a leading line set off by an empty line", "Account,12345\n\na,b\nx,1\ny,2\n", "a b", 2],
-    ["padded notes above text columns", "Bank,X,\nOwner,Ann,\na,b,c\nx,y,z\nu,v,w\n", "a b c", 2],
+    ["one full-width line above the header", "Account,1234,EUR\na,b,c\n2026-01-05,x,1\n", "a b c", 1],
+    ["a leading line set off by an empty line", "Exported,2026-01-31\n\na,b\nx,1\ny,2\n", "a b", 2],
+    ["padded notes above text columns", "Bank,X,\nOwner,Ann,\n,,\na,b,c\nx,y,z\nu,v,w\n", "a b c", 2],
     ["colons in its column names", "a:,b:\nx,y\nz,5\n", "a: b:", 2],
-    ["comments among rows", "#made,by,us\na,b\n1,2\n#more\n3,4\n", "a b", 2],
+    ["comments among rows", "#made,by,us\na,b\n1,2\n# more\n3,4\n", "a b", 2],
     ["a string among numbers", "a,b\nx,unknown\ny,1\nz,2\n", "a b", 3],
     ["an empty line among rows", "a,b\nx,y\nv,w\n\nz,u\nq,5\n", "a b", 4],
-    ["numbers as column names", "colour,36,38,40\nred,1,2,3\nblue,4,5,6\n", "colour 36 38 40", 2],
     ["dates as column names", "item,2026-01-01,2026-02-01\ntea,1,2\n", "item 2026-01-01 2026-02-01", 1],
     ["years as column names", "2024,2025\n1,2\n", "2024 2025", 1],
     ["angle brackets in its column names", "<TICKER>,<CLOSE>\nAAA,1.5\n", "<TICKER> <CLOSE>", 1],
@@ -225,7 +192,7 @@ describe("a CSV file", () => {
     expect(imported("a,1\nb,2")).toEqual([
       "id INTEGER PRIMARY KEY, column_1 TEXT, column_2 INTEGER",
       "('a',1),('b',2)",
-      "Line 1 has numbers or dates, so the file was read without names. If they are names, choose a header.",
+      "Line 1 was read as a row, because it is like those below it. If it names the columns, set the option header to true.",
     ]);
   });
 
@@ -276,8 +243,8 @@ describe("dates", () => {
     ["01/02/2024\n02/13/2024", {}, "('2024-01-02'),('2024-02-13')"],
     ["01/02/2024\n03/02/2024", {}, "('01/02/2024'),('03/02/2024')"],
     ["01/02/2024\n03/02/2024", { dates: "dmy" }, "('2024-02-01'),('2024-02-03')"],
-    ["12/22/25\n3/1/99", {}, "('2025-12-22'),('1999-03-01')"],
-    ["05.01.26\n05-Jan-26", {}, "('2026-01-05'),('2026-01-05')"],
+    ["12/22/25\n3/1/99", { dates: "mdy" }, "('2025-12-22'),('1999-03-01')"],
+    ["05.01.26\n05-Jan-26", { dates: "dmy" }, "('2026-01-05'),('2026-01-05')"],
     ["20-11-05\n30-12-99", {}, "('20-11-05'),('30-12-99')"],
     ["1.2.10\n1.3.11", {}, "('1.2.10'),('1.3.11')"],
     ["01.02.2026\n02.03.2026", {}, "('2026-02-01'),('2026-03-02')"],
@@ -317,9 +284,9 @@ describe("a JSON array of objects", () => {
 
 describe("an NDJSON file", () => {
   test("an NDJSON import keeps JSON types and exact digits, and creates a column for each key", () => {
-    expect(imported('{"a":"1","n":9007199254740993}\r\n\r\n{"r":2.0,"a":"","o":{"x":[1.0]},"n":true}')).toEqual([
+    expect(imported('{"a":"01","n":9007199254740993}\r\n\r\n{"r":2.0,"a":"","o":{"x":[1.0]},"n":true}')).toEqual([
       "id INTEGER PRIMARY KEY, a TEXT, n INTEGER, r REAL, o TEXT",
-      `('1',9007199254740993,NULL,NULL),('',1,2.0,'{"x":[1.0]}')`,
+      `('01',9007199254740993,NULL,NULL),('',1,2.0,'{"x":[1.0]}')`,
     ]);
   });
 
@@ -334,8 +301,8 @@ describe("an NDJSON file", () => {
   );
 
   test.each<[string, string, RegExp, Choices?]>([
-    ['{"a":"yes"}\n{"a":true}', "('yes'),('1')", /^a .* booleans .* text.*“1”. \(1 value, at line 2\)$/],
-    ['{"a":"1.10"}\n{"a":1}', "('1.10'),('1')", /^a .* numbers .* text.*“1”. \(1 value, at line 2\)$/],
+    ['{"a":"yes"}\n{"a":true}', "('yes'),('1')", /^a is text because “yes” is not a number/],
+    ['{"a":"1.10"}\n{"a":1}', "('1.10'),('1')", /^a is text because the file marks “1.10” as text/],
     ['{"a":1}\n#{"a":2}', "(1)", /^Left out: #\{"a":2\} \(1 line, at line 2\)$/],
   ])("importing the NDJSON file %j produces a warning", (text, values, warning, choices = {}) => {
     expect(imported(text, choices).slice(1)).toEqual([values, expect.stringMatching(warning)]);
@@ -414,21 +381,15 @@ test("a lossless import supports skipped lines, and a file without a header that
 
 test("a CSV import doesn't mistake decimal commas for the separator of a semicolon-separated file", () => {
   const text = "Balance;1.234,56\n\nDay;Text;Amount\n2026-01-05;a;-5,25\n2026-01-06;b;-12,75\n\nOld balance;252,06\n";
-  expect(imported(text)[1]).toBe("('2026-01-05','a',-5.25),('2026-01-06','b',-12.75)");
+  expect(imported(text, { footer: "drop" })[1]).toBe("('2026-01-05','a',-5.25),('2026-01-06','b',-12.75)");
   expect(imported("n,codes\n1,2;3\n4,5;6\n")[1]).toBe("(1,'2;3'),(4,'5;6')");
 });
 
 test("an import keeps amounts with CR or DR as text with a warning, or as signed numbers if REAL is chosen", () => {
   const text = 'what,amount\na,"1,200.50 Dr"\nb,500.25CR\nc,₹3.75 DR.\n';
-  expect(imported(text)[2]).toContain("amount is text because of the unit in “1,200.50 Dr”. Choose the type real");
-  const [, values, warning] = imported(text, { types: [undefined, "REAL"] });
-  expect(values).toBe("('a',-1200.50),('b',500.25),('c',-3.75)");
-  expect(warning).toContain("“1,200.50 Dr”");
+  expect(imported(text)[2]).toContain("amount is text because “1,200.50 Dr” has a unit");
+  expect(imported(text, { types: [undefined, "REAL"] })[1]).toBe("('a',-1200.50),('b',500.25),('c',-3.75)");
   expect(imported("code\n12CR\n7DR\n")).toHaveLength(2);
-});
-
-test("an import doesn't warn about an ambiguous decimal separator in a column without numbers", () => {
-  expect(imported("a,b\nx,1.5 kg\n", { types: [undefined, "REAL"] }).join()).not.toContain("two ways");
 });
 
 test("a single-column CSV import warns about omitted empty lines, because they may be values", () => {
@@ -438,65 +399,15 @@ test("a single-column CSV import warns about omitted empty lines, because they m
   ]);
 });
 
-test.each(["Ann,ann@example.com\nBob,bob@example.com\n", "Ann,Berlin\nBob,Paris\nCy,Berlin\n"])(
-  "an import warns that the header of %j looks like a data row",
-  (text) => {
-    expect(imported(text)[2]).toContain("Line 1 looks like a row, but was read as the names");
-    expect(imported(text, { hasHead: true })).toHaveLength(2);
-  },
-);
+test.each<[string, string, Choices?]>([
+  ["a row of spaces", "n|v\na|x\n\u3000|\u00a0\nb|y\n"],
+  ["rows without values", ",\na,x\n\n,\nb,y\n", { hasHead: false }],
+  ["an empty column", "a,,x\nb,,y\n", { hasHead: false }],
+  ["empty columns at the end", "n,v,\na,x,, \nb,y\n"],
+])("a CSV import leaves out %s without a warning", (_, text, choices) => {
+  expect(imported(text, choices).slice(1)).toEqual(["('a','x'),('b','y')"]);
+});
 
-describe("CSV import warnings", () => {
-  const unnamed = "Columns without a name and without values were left out.";
-  const blank = "Rows with only spaces or empty values were left out.";
-  test.each<[string, string, Choices, string, string]>([
-    [
-      "quotes that are escaped with a backslash",
-      'n,v\na,"say \\"hi\\" now"\nb,"x"\n',
-      {},
-      `('a','"say \\"hi\\" now"'),('b','x')`,
-      'v has quotes that are escaped with a backslash, as in “"say \\"hi\\" now"”. CSV doubles them, so the outer quotes and the backslashes were kept. (1 value, at line 2)',
-    ],
-    [
-      "an omitted row of spaces",
-      "n|v\na|x\n\u3000|\u00a0\nb|y\n",
-      {},
-      "('a','x'),('b','y')",
-      `${blank} (1 line, at line 3)`,
-    ],
-    [
-      "omitted rows of NULLs",
-      ",\na,x\n\n,\n",
-      { hasHead: false },
-      "('a','x')",
-      `${blank} (2 lines, the first at line 1)`,
-    ],
-    [
-      "trimmed spaces after commas",
-      'n, v\na, x\nb," y "\n',
-      {},
-      "('a','x'),('b','y')",
-      "Spaces around values were removed, because line 1 has one after each separator. (2 values, the first at line 2)",
-    ],
-    [
-      "an omitted empty column",
-      "a,,x\nb,,y\n",
-      { hasHead: false },
-      "('a','x'),('b','y')",
-      `${unnamed} (1 column, at position 2)`,
-    ],
-    [
-      "omitted empty trailing columns",
-      "n,v,\na,x,, \n",
-      {},
-      "('a','x')",
-      `${unnamed} (2 columns, the first at position 3)`,
-    ],
-  ])("a CSV import warns about %s", (_, text, choices, values, warning) => {
-    expect(imported(text, choices).slice(1)).toEqual([values, warning]);
-  });
-
-  test("a CSV import doesn't warn about blank lines, or backslashes in correctly quoted values", () => {
-    expect(imported('n,v\n"C:\\dir\\","{""a"":""x\\""y""}"\n  \nb,c\n')).toHaveLength(2);
-  });
+test("a CSV import accepts backslashes in correctly quoted values", () => {
+  expect(imported('n,v\n"C:\\dir\\","{""a"":""x\\""y""}"\n').slice(1)).toEqual([`('C:\\dir\\','{"a":"x\\"y"}')`]);
 });

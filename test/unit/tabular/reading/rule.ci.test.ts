@@ -1,8 +1,8 @@
-/** An import never changes a value silently: random tables come back as they were written, or with a warning about the column. */
-import { DatabaseSync } from "node:sqlite";
+/** An import never changes a value by a guess: random tables come back as they were written or meant, or are refused. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Choices, creationOf, insertOf, readingOf, rowsOf } from "../../../../src/core/tabular/reading/mod.ts";
+import type { Choices } from "../../../../src/core/tabular/reading/mod.ts";
+import { importedFile } from "../../../support/imported-file.ts";
 
 /** A value as it appears in the file, and the value that its author intended. */
 type Cell = readonly [text: string, meant: string | number | null];
@@ -32,7 +32,7 @@ const amounts = ({ marks: [mark = "", gap = ""] }: Country, form: string): fc.Ar
   });
 
 const dates = ({ date }: Country): fc.Arbitrary<Cell> =>
-  fc.tuple(between(1970, 2060), between(1, 12), between(1, 28)).map(([y, m, d]) => {
+  fc.tuple(between(1970, 2029), between(1, 12), between(1, 28)).map(([y, m, d]) => {
     const parts: Record<string, string> = { Y: `${y}`, y: pad(y % 100), M: pad(m), m: `${m}`, D: pad(d), d: `${d}` };
     return [date.replace(/\w/g, (letter) => parts[letter] ?? ""), `${y}-${pad(m)}-${pad(d)}`];
   });
@@ -49,31 +49,19 @@ const codes = [
   groups(2, 999, "", "0"),
   groups(7, 999, ""),
 ];
-const strays = fc
-  .constantFrom("pending", "n/a", "007", "5%", "9007199254740993", "0.12345678901234567890123")
-  .map(same);
+const strays = fc.constantFrom("pending", "007", "5%", "9007199254740993", "0.12345678901234567890123").map(same);
 
 /** Writes and imports a table. Returns the stored values by row, and the warnings. */
 function imported(lines: readonly (readonly string[])[], separator: string, choices: Choices = {}) {
   const quoted = (text: string): string =>
     text.includes(separator) || /["\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
   const file = lines.map((line) => `${line.map(quoted).join(separator)}\r\n`).join("");
-  const plan = { ...readingOf(Buffer.from(file), choices), table: "t" };
-  const db = new DatabaseSync(":memory:");
-  db.exec(creationOf(plan));
-  for (const rows of rowsOf(plan)) if (rows !== null) db.exec(`${insertOf(plan)} VALUES ${rows.values}`);
-  const select = db.prepare("SELECT * FROM t");
-  select.setReadBigInts(true);
-  const exact = (value: unknown): unknown =>
-    typeof value !== "bigint" ? value : Number.isSafeInteger(Number(value)) ? Number(value) : `${value}`;
-  const rows = select.all().map((row) => Object.values(row).slice(1).map(exact));
-  db.close();
-  return { file, rows, names: plan.columns.map(({ name }) => name), warnings: plan.remarks };
+  return { file, ...importedFile(file, choices) };
 }
 
 const seed = 43;
 
-test("an import either stores every value faithfully, or warns with the column, the number of values and a line", async () => {
+test("an import stores every value of a new table as it was written or as it was meant", async () => {
   const tables = fc.tuple(country, between(2, 12)).chain(([where, length]) => {
     const kinds = [
       words,
@@ -84,30 +72,21 @@ test("an import either stores every value faithfully, or warns with the column, 
     ];
     const column = fc.constantFrom(...kinds).chain((kind) => {
       const cell = fc.oneof({ weight: 20, arbitrary: kind }, strays, fc.constant<Cell>(["", null]));
-      return fc.record({
-        cells: fc.array(cell, { minLength: length, maxLength: length }),
-        type: fc.constantFrom(undefined, undefined, "REAL" as const, "INTEGER" as const),
-      });
+      return fc.array(cell, { minLength: length, maxLength: length });
     });
     return fc.tuple(fc.constant(where), fc.array(column, { minLength: 1, maxLength: 4 }));
   });
   await fc.assert(
     fc.property(tables, ([{ separator }, columns]) => {
       const names = columns.map((_, at) => `col_${"abcd"[at]}`);
-      const lines = (columns[0]?.cells ?? []).map((_, row) => [
-        "x",
-        ...columns.map(({ cells }) => cells[row]?.[0] ?? ""),
-      ]);
-      const types = [undefined, ...columns.map(({ type }) => type)];
-      const { file, rows, warnings } = imported([["name", ...names], ...lines], separator, { types });
+      const lines = (columns[0] ?? []).map((_, row) => ["x", ...columns.map((cells) => cells[row]?.[0] ?? "")]);
+      const { file, rows } = imported([["name", ...names], ...lines], separator);
       expect(rows, file).toHaveLength(lines.length);
-      for (const [at, { cells }] of columns.entries()) {
-        const isKept = cells.every((cell, row) => cell.includes(rows[row]?.[at + 1] as Cell[1]));
-        if (!isKept)
-          expect(warnings, file).toContainEqual(
-            expect.stringMatching(`^${names[at]} [^]*\\(\\d+ values?, .*line \\d+\\)$`),
-          );
-      }
+      for (const [at, cells] of columns.entries())
+        for (const [row, cell] of cells.entries()) {
+          const value = rows[row]?.[at + 1];
+          expect(cell, file).toContain(typeof value === "bigint" ? `${value}` : value);
+        }
     }),
     { seed, numRuns: 1000 },
   );
@@ -148,7 +127,11 @@ test("a bank statement in CSV is imported correctly, whatever lines precede and 
       const width = isPadded ? Math.max(...lines.map(({ length }) => length)) : 0;
       const padded = lines.map((line) => [...line, ...Array(Math.max(0, width - line.length)).fill("")]);
       const dates = /^m/i.test(where.date) ? "mdy" : "dmy";
-      const result = imported(padded, where.separator, { dates, types: [undefined, undefined, "REAL"] });
+      const result = imported(padded, where.separator, {
+        dates,
+        footer: footer.length > 0 ? "drop" : undefined,
+        types: [undefined, undefined, "REAL"],
+      });
       expect(result.names, result.file).toEqual(["Date", "Text", "Amount"]);
       expect(result.rows, result.file).toEqual(rows.map((row) => row.map(([, meant]) => meant)));
       const left = [...preamble, ...footer].filter(({ length }) => length > 0).length;
@@ -178,20 +161,17 @@ test("a clean CSV table is imported completely and without warnings", async () =
   );
 });
 
-test("CSV cells of whitespace, quotes and special characters are imported unchanged or with a warning", async () => {
+test("CSV cells of whitespace, quotes and special characters are imported unchanged", async () => {
   const cell = fc.string({ unit: fc.constantFrom(...'ab  \t\u00a0\u3000\ufeff\\",#\n'), maxLength: 3 });
-  const tables = between(1, 3).chain((width) => {
-    const line = fc.array(cell, { minLength: width, maxLength: width });
-    const names = fc.tuple(...["n", "v", "w"].slice(0, width).map((name) => fc.constantFrom(name, ` ${name}`, "")));
-    return fc.tuple(fc.option(names), fc.array(line, { minLength: 1, maxLength: 4 }));
-  });
+  const tables = between(1, 3).chain((width) =>
+    fc.array(fc.array(cell, { minLength: width, maxLength: width }), { minLength: 1, maxLength: 4 }),
+  );
   await fc.assert(
-    fc.property(tables, ([head, lines]) => {
-      const all = head === null ? lines : [head, ...lines];
-      // A byte order mark belongs to the encoding, and a header has a name.
-      fc.pre(!all[0]?.[0]?.startsWith("\ufeff") && all[0]?.join("").trim() !== "");
-      const { file, rows, warnings } = imported(all, ",", { hasHead: head !== null, separator: "," });
-      if (warnings.length === 0) expect(rows, file).toEqual(lines.map((line) => line.map((text) => text || null)));
+    fc.property(tables, (lines) => {
+      const head = ["n", "v", "w"].slice(0, lines[0]?.length);
+      const { file, rows } = imported([head, ...lines], ",", { hasHead: true, separator: ",", footer: "keep" });
+      const filled = lines.filter((line) => line.join("").trim() !== "");
+      expect(rows, file).toEqual(filled.map((line) => line.map((text) => text || null)));
     }),
     { seed, numRuns: 2000 },
   );
