@@ -19,7 +19,7 @@ export const migrateOptions = {
   prefix: string("", "TEXT", "Migrate all named databases whose names begin with TEXT."),
   all: bool(false, "Migrate all named databases."),
   template: string("", "NAME", "With -prefix or -all: migrate this database first, and stop if it fails."),
-  baseline: uint(0n, "N", "Number of steps that a database with tables, but without a version, has already had."),
+  baseline: uint(0n, "N", "Number of steps that a database with tables, but without a record, has already had."),
   "dry-run": bool(false, "List the steps that are applied, pending or in conflict, and change nothing."),
   "out-of-order": bool(false, "Also apply new files that come before applied ones, as after a merge."),
   "allow-ahead": bool(false, "Accept a database that has had later steps too, as after a rolled-back deployment."),

@@ -268,7 +268,10 @@ export interface DatabaseInfo {
   readonly userVersion: number;
 }
 
-/** The SQL of a step of a migration. With a name, a step that was edited can be told from a new one that took its place. */
+/**
+ * The SQL of a step of a migration, in which a section after `-- migrate:down` doesn't run. With a name, a step that was edited can be told from
+ * a new one that took its place.
+ */
 export type MigrationStep = string | { readonly name: string; readonly sql: string };
 
 /** Options of `migrate`. */
