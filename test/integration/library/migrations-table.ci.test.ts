@@ -183,7 +183,7 @@ describe.each([
 test.each([
   ["another database's dump by sqlite3", plainDump.replace(table, "CREATE TABLE u(a);"), [2, 2], "keeps its own"],
   ["another database's dump and a version", `${otherDump} PRAGMA user_version=3`, [3, 2], "keeps its own"],
-  ["another database's dump and an error", `${otherDump} wrong`, [2, 2], "keeps its own"],
+  ["another database's dump and an error", `${otherDump} wrong`, [2, 2], null],
   ["another database's dump in place of the tables", `DROP TABLE t; ${otherDump}`, [1, 1], null],
   ["an old dump and its version", `DROP TABLE t; ${oldDump} PRAGMA user_version=1`, [1, 0], null],
   ["other tables in place of the present ones", "DROP TABLE t; CREATE TABLE u(a)", [2, 0], "user_version is still 2"],
