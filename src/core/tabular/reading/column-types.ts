@@ -47,6 +47,7 @@ type Decision = readonly [Storage, readonly string[]];
 
 const isFound = (values: Occurrences | undefined): boolean => values !== undefined && values.count > 0;
 const otherThan = (mark: DecimalMark): DecimalMark => (mark === "." ? "," : ".");
+const correct = " Correct it, or choose text in the option types.";
 const becomeNull = "has words for a missing value, such as “{}”, which become NULL.";
 
 /** Returns the decimal mark that the columns of numbers prove, or else the usual one for the separator. */
@@ -70,8 +71,8 @@ export const twoWayNumbers = ({ proofs, twoWays }: ColumnTally, notation: Notati
   isFound(proofs[notation.mark]) ? undefined : notation.doubtfulMarks.map((mark) => twoWays[mark]).find(isFound);
 
 /** Returns the values that are no number, or not just one. No type removes these obstacles. */
-const nonNumbers = (tally: ColumnTally, notation: Notation): readonly Obstacle[] => [
-  [tally.texts, "“{}” is not a number."],
+const nonNumbers = (tally: ColumnTally, notation: Notation, advice = ""): readonly Obstacle[] => [
+  [tally.texts, `“{}” is not a number.${advice}`],
   [
     tally.proofs[otherThan(notation.mark)],
     "“{}” has another decimal mark than the one in use. Set the option decimal.",
@@ -152,14 +153,18 @@ function decide(tally: ColumnTally, target: Target, notation: Notation): Decisio
   const { name, declared = "", chosen } = target;
   const { blobs, texts, numberCount, missing, leadingZeros, rounded } = tally;
   if (chosen === undefined && /BOOL/i.test(declared)) {
-    refuse(`${name} takes true, false, 1 and 0, but`, [tally.nonBooleans, "has “{}”."]);
+    refuse(`${name} takes true, false, 1 and 0, but`, [tally.nonBooleans, `has “{}”.${correct}`]);
     return asNumbers(tally, "INTEGER");
   }
   const type = chosen ?? (/^(?:NUM|DEC|MONEY)/i.test(declared) ? "INTEGER" : affinityOf(declared));
   switch (type) {
     case "INTEGER":
     case "REAL":
-      refuse(`${name} takes numbers, but`, ...nonNumbers(tally, notation), ...(chosen ? [] : losses(tally, type)));
+      refuse(
+        `${name} takes numbers, but`,
+        ...nonNumbers(tally, notation, correct),
+        ...(chosen ? [] : losses(tally, type)),
+      );
       return asNumbers(tally, type);
     case "TEXT":
       return asText(tally, target, notation);
@@ -172,7 +177,9 @@ function decide(tally: ColumnTally, target: Target, notation: Notation): Decisio
       return inferred(tally, target, notation);
     case "BLOB": {
       const takesBlobs = target.declared !== undefined || blobs.count === numberCount + texts.count + missing.count;
-      return chosen || (isFound(blobs) && takesBlobs) ? [{ type, dates: null }, []] : inferred(tally, target, notation);
+      return chosen || (blobs.count > tally.statedTexts.count && takesBlobs)
+        ? [{ type, dates: null }, []]
+        : inferred(tally, target, notation);
     }
   }
 }

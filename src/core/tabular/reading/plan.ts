@@ -43,22 +43,21 @@ function expressionOf(defaultSql: string): string {
 }
 
 /** Returns a field as SQL. An empty one is NULL. The survey has made sure that it fits the column. */
-export function fieldSql(
-  field: Field | undefined,
-  { type, dates, isRequired, guardedFor, absentSql }: TargetColumn,
-  mark: DecimalMark,
-): string {
+export function fieldSql(field: Field | undefined, column: TargetColumn, mark: DecimalMark): string {
+  const { type, dates, absentSql } = column;
   if (absentSql !== undefined && isAbsent(field)) return absentSql;
-  if (typeof field === "object") {
-    if (field.type === null) return "NULL";
-    if (field.type !== "TEXT") return type === "TEXT" && field.type !== "BLOB" ? literal(field.text) : field.text;
-    if (type === "BLOB" || (type === "TEXT" && dates === null)) return literal(field.text);
-  }
-  const text = typeof field === "object" ? (field.raw ?? field.text) : (field ?? "");
+  if (typeof field !== "object") return textSql(field ?? "", column, mark);
+  if (field.type === null) return "NULL";
+  if (field.type !== "TEXT") return type === "TEXT" && field.type !== "BLOB" ? literal(field.text) : field.text;
+  const isKept = type === "BLOB" || (type === "TEXT" && dates === null);
+  return isKept ? literal(field.text) : textSql(field.raw ?? field.text, column, mark);
+}
+
+function textSql(text: string, { type, dates, isRequired, guardedFor }: TargetColumn, mark: DecimalMark): string {
   if (dates !== null) return isMissing(text) ? "NULL" : literal(dateIn(text, dates) ?? text);
-  if (type === "TEXT" && guardedFor !== undefined && text !== "") return literal(unguarded(text, guardedFor));
-  if (type === "TEXT") return text === "" && isRequired !== true ? "NULL" : literal(text);
-  if (type === "BLOB") return text === "" ? "NULL" : isBlobText(text) ? text : literal(text);
+  if (text === "") return type === "TEXT" && isRequired === true ? "''" : "NULL";
+  if (type === "TEXT") return literal(guardedFor === undefined ? text : unguarded(text, guardedFor));
+  if (type === "BLOB") return isBlobText(text) ? text : literal(text);
   // Only a BOOLEAN column has admitted words, and they are `true` and `false`.
   return numberIn(text, mark) ?? (isMissing(text) ? "NULL" : /t/i.test(text) ? "1" : "0");
 }

@@ -103,6 +103,12 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
   const foreign = foreignFileError(bytes.subarray(0, 512));
   if (foreign !== null) throw new InvalidFileError(foreign);
   const text = startOf(bytes, 2000);
+  if (
+    /^(?:\s|--[^\n]*\n|\/\*[^*]*\*\/;?)*(?:PRAGMA \w+ ?=|SET \w+ = |BEGIN TRANSACTION;|(?:CREATE|DROP) TABLE |INSERT INTO )/.test(
+      text,
+    )
+  )
+    throw new InvalidFileError("This file is SQL. Run it with .read or /db/load.");
   // A first field such as `<TICKER>` is a name.
   if (/^\s*(?:\[\s*[["\d]|\{\s*\n\s*"|<[?!]|<[a-z](?![^<>]*>"?[,;\t|])(?:[^>]*=|[\s\S]*(?:<\/|\/>)))/i.test(text))
     throw new InvalidFileError(

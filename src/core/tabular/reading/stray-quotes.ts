@@ -9,14 +9,17 @@ const linesMax = 100;
 
 /** Returns whether the field at `place` would be whole rows of `width` fields, like the record around it, if its quotes meant nothing. */
 function joinsRows(record: Texts, place: number, width: number, separator: Separator): boolean {
-  const lines = (record[place] ?? "").split(/[\r\n]+/, linesMax + 1);
-  if (lines.length < 2 || width < 2) return false;
+  const text = record[place] ?? "";
+  const firstEnd = text.search(/[\r\n]/);
+  if (firstEnd < 0 || width < 2 || text.slice(0, firstEnd).split(separator, width + 1).length !== width - place)
+    return false;
+  const lines = text.split(/[\r\n]+/, linesMax + 1);
   const rows = lines.slice(0, linesMax).map((line) => line.split(separator, width + 1));
   rows[0]?.unshift(...record.slice(0, place));
   if (lines.length <= linesMax) rows.at(-1)?.push(...record.slice(place + 1));
   // In a sentence or an address, a space follows the comma.
-  const fits = (text: string, at: number): boolean =>
-    text === record[at] || !(text.startsWith(" ") || (at !== place && isValue(record[at]) && isWord(text)));
+  const fits = (own: string, at: number): boolean =>
+    own === record[at] || !(own.startsWith(" ") || (at !== place && isValue(record[at]) && isWord(own)));
   return rows.every((row) => row.length === width && filledIn(row) > 0 && row.every(fits));
 }
 

@@ -84,69 +84,79 @@ const textsOf = (sample: readonly Line<string>[], from: number, count: number): 
   sample.slice(from, from + count).map(({ fields }) => fields);
 
 /** Returns the place of the first line that is not a comment, a label, or a title that is alone in its line. */
-function afterTitles(sample: readonly Line<string>[]): number {
-  const lines = textsOf(sample, 0, sample.length);
+function afterTitles(lines: readonly Texts[]): number {
   const plain = lines.filter((line) => !isComment(line) && !isLabeled(line));
   // A preamble may be longer than its table, so the width of the last lines counts too.
   const [last, times] = commonest(plain.slice(-5).map(filledIn));
   const usual = Math.max(commonest(plain.map(filledIn))[0], times > 2 ? last : 0);
-  const isNote = (line: Texts): boolean => isComment(line) || (isLabeled(line) && extentOf(line) < usual);
   const isAlone = (line: Texts): boolean => filledIn(line) === 1 && usual > 1 && (usual > 2 || isFilled(line[0]));
-  let start = lines.findIndex((line) => !isNote(line) && !isAlone(line));
-  const rows = textsOf(sample, start + 1, nearMax);
-  if (start < 0 || roleOf(lines[start] ?? [], rows) !== "row") return Math.max(0, start);
-  // Above a row, a value that is alone in its line is a row too, unless it is a word in a column of numbers or dates.
-  const places = valuePlaces(textsOf(sample, start, nearMax));
-  const fits = (line: Texts): boolean => !isNote(line) && !places.some((place) => isWord(line[place]));
-  while (start > 0 && fits(lines[start - 1] ?? []) && !hasGap(sample[start - 1], sample[start])) start--;
-  return start;
+  const start = lines.findIndex(
+    (line) => !isComment(line) && !isAlone(line) && !(isLabeled(line) && extentOf(line) < usual),
+  );
+  return Math.max(0, start);
 }
 
-/** Returns whether the line at `at` is a header, and the lines from `start` up to it are a preamble. Throws if they may be. */
-function endsPreamble(sample: readonly Line<string>[], start: number, at: number): boolean {
+/** Returns whether the lines from `start` up to `at` are the preamble of a table that begins there, or may be. */
+function endsPreamble(sample: readonly Line<string>[], start: number, at: number): boolean | "maybe" {
   const [first = [], line = []] = [sample[start]?.fields, sample[at]?.fields];
   const extent = extentOf(line);
-  const isApart = hasGap(sample[at - 1], sample[at]);
+  const isApart = hasGap(sample[at - 1], sample[at]) && !hasGap(sample[at], sample[at + 1]);
   const isMarked = isLabeled(first) || (first[0]?.startsWith("#") === true && first.length !== line.length);
   const mayBeHead = !isMarked && !first.some(isValue);
-  // A line that may be the header itself gives way only to a fuller one.
-  if (mayBeHead && filledIn(first) >= filledIn(line) && !(isApart && extentOf(first) !== extent)) return false;
-  if (filledIn(line) < 2 || isLabeled(line) || line.some(isValue)) return false;
+  if (filledIn(line) < 2 || isLabeled(line) || at + 1 === sample.length) return false;
+  // Unless an empty line marks the place, a possible header gives way only to a fuller line of words.
+  if (!isApart && ((mayBeHead && filledIn(first) >= filledIn(line)) || line.some(isValue))) return false;
   const rows = textsOf(sample, at + 1, nearMax);
   const places = valuePlaces(rows);
-  const namesAll = (texts: Texts): boolean =>
-    extentOf(texts) >= commonest(rows.map(extentOf))[0] && places.every((place) => isWord(texts[place]));
-  if (rows.length === 0 || !namesAll(line)) return false;
-
+  const width = commonest(rows.map(extentOf))[0];
+  if (extent < width) return false;
+  const isHead = roleOf(line, rows) === "header";
   const above = textsOf(sample, start, at - start).filter((texts) => !isLabeled(texts));
-  if (above.length === 0) return true;
+  if (above.length === 0) return isHead || isApart;
+
   // A table is not the preamble of another. A few lines with two values each are a list of facts.
-  const isList = filledIn(first) <= 2 && extentOf(first) < extent && above.length <= nearMax;
+  const isList = filledIn(first) <= 2 && above.length <= nearMax;
   const isEven = above.length > 1 && above.every((texts) => extentOf(texts) === extentOf(first));
-  if (mayBeHead && isApart && isEven && !isList) return false;
-  const isWider = above.every((texts) => extentOf(texts) < extent);
-  if (isWider && (isApart || isMarked)) return true;
-  const isRow = (texts: Texts): boolean =>
-    extentOf(texts) <= extent &&
-    places.filter((place) => isValue(texts[place]) && rows.some((row) => kindOf(row[place]) === kindOf(texts[place])))
-      .length *
-      2 >
-      places.length;
-  const hasRows = above.slice(-nearMax).some(isRow);
-  if (places.length === 0 ? isWider && rows.length > 1 : hasRows && isApart && !mayBeHead)
-    throw new InvalidFileError(
-      `The table may begin in line ${sample[start]?.number} or in line ${sample[at]?.number}. Set the option skip to the number of lines above it.`,
-    );
-  return places.length > 0 && !hasRows && (!mayBeHead || first.length > line.length || !namesAll(first));
+  if (mayBeHead && isEven && !isList) return false;
+  const isWider = above.every((texts) => extentOf(texts) < width || filledIn(texts) === 1);
+  const isLike = (texts: Texts, place: number): boolean =>
+    isValue(texts[place]) && rows.some((row) => kindOf(row[place]) === kindOf(texts[place]));
+  const hasRows = above
+    .slice(-nearMax)
+    .some((texts) => places.filter((place) => isLike(texts, place)).length * 2 > places.length);
+  if (isWider && isApart) return isHead || (!hasRows && "maybe");
+  if (!isHead) return false;
+  if (places.length === 0 && !isWider) return isApart && !mayBeHead && "maybe";
+  if (places.length === 0) return isMarked || first.length < line.length || (above.length > 1 && "maybe");
+  if (hasRows) return isApart && !mayBeHead && "maybe";
+  const namesAll =
+    first.length <= line.length && extentOf(first) >= width && places.every((place) => isWord(first[place]));
+  return !(mayBeHead && namesAll) || (isApart && isList && !isEven && "maybe");
 }
 
-/** Returns the place at which the table begins among the first lines that are not empty. */
+/** Returns the place at which the table begins among the first lines that are not empty. Throws if two are possible. */
 export function* tableStart(sample: readonly Line<string>[]): Work<number> {
-  let start = afterTitles(sample);
+  let start = afterTitles(textsOf(sample, 0, sample.length));
   const end = Math.min(sample.length, start + preambleLinesMax);
+  let rival: Line | undefined;
   for (let at = start + 1; at < end; at++) {
-    if (endsPreamble(sample, start, at)) start = at;
+    const ends = endsPreamble(sample, start, at);
+    if (ends === true) [start, rival] = [at, undefined];
+    if (ends === "maybe") rival ??= sample[at];
     yield;
+  }
+  if (rival !== undefined)
+    throw new InvalidFileError(
+      `The table may begin in line ${sample[start]?.number} or in line ${rival.number}. Set the option skip to the number of lines above it.`,
+    );
+  const [first = [], ...rows] = textsOf(sample, start, nearMax + 1);
+  if (roleOf(first, rows) !== "row") return start;
+  // Above a row, a line is a row too if it has a value of the table, or stands directly above and has no word in a column of values.
+  const places = valuePlaces([first, ...rows]);
+  for (; start > 0; start--) {
+    const line = sample[start - 1]?.fields ?? [];
+    const isApart = hasGap(sample[start - 1], sample[start]) && !places.some((place) => isValue(line[place]));
+    if (isApart || isComment(line) || isLabeled(line) || places.some((place) => isWord(line[place]))) break;
   }
   return start;
 }

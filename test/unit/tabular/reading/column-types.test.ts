@@ -1,6 +1,6 @@
 /** An import converts a value only if it has one reading. */
 import { describe, expect, test } from "vitest";
-import type { Choices } from "../../../../src/core/tabular/reading/mod.ts";
+import { type Choices, readingOf } from "../../../../src/core/tabular/reading/mod.ts";
 import { importedFile } from "../../../support/imported-file.ts";
 
 /** Imports values as the column `v` beside a column of words. */
@@ -208,4 +208,8 @@ describe("a column that exists", () => {
 
 test("a chosen type of numbers refuses other text", () => {
   expect(() => column(["1", "x"], integer)).toThrow("Line 3: v takes numbers, but “x” is not a number.");
+});
+
+test("a string of JSON that looks like a BLOB stays text", () => {
+  expect(readingOf(Buffer.from(`{"a":"x'00'"}`)).columns).toMatchObject([{ type: "TEXT" }]);
 });

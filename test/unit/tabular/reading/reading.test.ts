@@ -211,6 +211,8 @@ test.each([
   ["PK\x03\x04rest", "not an Excel workbook"],
   ["%PDF-1.7\n", "a PDF document"],
   ["\x37\x7f\x06\x82\0\x2d", "write-ahead log"],
+  ["PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n", "This file is SQL"],
+  ["--\r\n-- A dump\r\n\r\n/*!40101 SET NAMES utf8 */;\r\nDROP TABLE a;", "This file is SQL"],
   ["[[1,2]]", "looks like JSON"],
   ["<rows><row>1</row>", "looks like JSON or XML"],
 ])("an import rejects an unsupported file that begins with %j", async (start, message) => {
