@@ -52,7 +52,7 @@ async function importFile(session: Session, argument: string): Promise<void> {
   session.note(`${rows} ${rows === 1 ? "row" : "rows"} imported`);
 }
 
-/** `.import`: the node reads the file, and makes all guesses. */
+/** `.import`: the node reads the file. */
 export const importCommand: Command = {
   argument: "[OPTIONS] FILE [TABLE]",
   sentence: "Add the rows of a CSV, TSV, JSON or Excel file to a table, or create it",

@@ -271,14 +271,14 @@ test(".import reports inferred types or the failing line, and .once writes one r
   writeFileSync(file, "\ufeffid;price\r\n1;1.234\r\n", "utf16le");
   expect(await run([`.import "${file}"`, "SELECT * FROM my_prices"])).toEqual({
     code: 0,
-    out: "1|1234\n",
+    out: "1|1.234\n",
     error:
-      "Created my_prices (id INTEGER, price INTEGER)\nwarning: price has numbers such as “1.234”, whose grouping marks were removed. (1 value, at line 2)\nwarning: price has numbers such as “1.234”, which can be read in two ways. Check the decimal mark. (1 value, at line 2)\n1 row imported\n",
+      "Created my_prices (id INTEGER, price TEXT)\nwarning: price is text because “1.234” can be read in two ways. Set the option decimal to point or comma. (1 value, at line 2)\n1 row imported\n",
   });
   expect(await printed(`.import --csv --skip 1 --decimal point '${file}' other`, "SELECT * FROM other")).toBe(
     "1|1.234\n",
   );
-  expect((await run([`.import "${file}" other`])).error).toBe(
+  expect((await run([`.import --decimal point "${file}" other`])).error).toBe(
     `ERR! ${file}: Line 2: UNIQUE constraint failed: other.id\n`,
   );
   expect(await printed("-csv", `.once ${out}`, pets, "SELECT 1 a")).toBe("a\n1\n");
