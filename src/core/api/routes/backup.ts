@@ -11,7 +11,7 @@ import {
   protocolTexts,
 } from "../../base/mod.ts";
 import { gzip, peek, reported } from "../../base/streams/mod.ts";
-import { choiceOf, kindOf, splitLoadWarning, unavailable, utf16Of } from "../../sql/results/mod.ts";
+import { choiceOf, isUtf16, kindOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -102,7 +102,7 @@ function keyRefusal(c: ApiContext): ApiResponse | null {
 function unloadableError(head: Uint8Array): string | null {
   const start = decoder.decode(head.subarray(0, 2000));
   // The strings of valid SQL may have any number of control characters.
-  const isUnreadable = isBinary(start) && start.slice(0, -1).includes("\ufffd") && utf16Of(head) === null;
+  const isUnreadable = isBinary(start) && start.slice(0, -1).includes("\ufffd") && !isUtf16(head);
   const binary =
     "the file is binary, but not a SQLite database. If it is encrypted, as by SQLCipher, send a decrypted copy";
   return foreignFileError(head) ?? (isUnreadable ? binary : null);
@@ -164,7 +164,7 @@ function loadStatus({ status, headers, hasFailed }: ApiResponse, text: string): 
 async function loadSql(c: ApiContext, sql: Uint8Array<ArrayBuffer>): Promise<Response> {
   const { config } = c.var;
   // A crash can leave a file with blocks of zeros. UTF-16 has zeros too, and a single NUL at the end only terminates a C string.
-  const nulAt = utf16Of(sql) === null ? sql.subarray(0, -1).indexOf(0) : -1;
+  const nulAt = isUtf16(sql) ? -1 : sql.subarray(0, -1).indexOf(0);
   if (nulAt >= 0)
     return send(
       c,

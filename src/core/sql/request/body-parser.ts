@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { type BodyFormat, isHrana, notUtf8, refusal, type TextReply, toUtf8, utf16Of } from "../results/mod.ts";
+import { type BodyFormat, isHrana, isUtf16, notUtf8, refusal, type TextReply, toUtf8 } from "../results/mod.ts";
 import { isMarked, splitBatch } from "./batch.ts";
 import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
@@ -110,7 +110,7 @@ function parseJson(json: BodyReader): Outcome<ParsedBody> {
   } catch (error) {
     if (error instanceof InvalidBodyError) return failed(error.message);
     if (!(error instanceof NotJson)) throw error;
-    const isMisencoded = error.wrongByte >= 0 || utf16Of(json.bytes) !== null;
+    const isMisencoded = error.wrongByte >= 0 || isUtf16(json.bytes);
     return failed(isMisencoded ? notUtf8(json.bytes, error.wrongByte) : "invalid JSON body");
   }
 }

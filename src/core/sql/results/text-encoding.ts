@@ -43,8 +43,6 @@ export function putCodePoint(into: Uint8Array, at: number, code: number): number
   return at + 1 + continuations;
 }
 
-type Utf16 = "UTF-16LE" | "UTF-16BE";
-
 const byteOrderMark = [0xef, 0xbb, 0xbf] as const;
 /** Texts of this length and more are read four bytes at a time. */
 const wordsBytesMin = 64;
@@ -59,7 +57,7 @@ export function toUtf8(text: Uint8Array): Outcome<Uint8Array> {
   if (encoding === "utf-8") {
     const wrong = firstWrongByte(text);
     // ASCII characters in UTF-16 are valid UTF-8 with zeros in between.
-    return wrong < 0 && utf16Of(text) === null ? done(text) : failed(notUtf8(text, wrong));
+    return wrong < 0 && !isUtf16(text) ? done(text) : failed(notUtf8(text, wrong));
   }
   try {
     return done(new TextEncoder().encode(new TextDecoder(encoding, { fatal: true }).decode(text)));
@@ -70,22 +68,16 @@ export function toUtf8(text: Uint8Array): Outcome<Uint8Array> {
 
 /** Returns the error for a text with a wrong byte at `wrong`. */
 export function notUtf8(text: Uint8Array, wrong: number): string {
-  const utf16 = utf16Of(text);
-  if (utf16 !== null) return `the text is ${utf16}, not UTF-8. Save it as UTF-8`;
+  if (isUtf16(text)) return "the text is UTF-16, not UTF-8. Save it as UTF-8";
   let line = 1;
   for (let at = text.indexOf(0x0a); at >= 0 && at < wrong; at = text.indexOf(0x0a, at + 1)) line++;
   const byte = (text[wrong] ?? 0).toString(16);
   return `the text is not UTF-8: byte 0x${byte} in line ${line}, at offset ${wrong}. Convert it from its encoding, such as Windows-1252, to UTF-8`;
 }
 
-/** For a refusal, names the kind of UTF-16 by its byte order mark or by the zeros of its first two characters. */
-export function utf16Of(text: Uint8Array): Utf16 | null {
-  const [first, second, third, fourth] = text;
-  if (first === 0xff && second === 0xfe) return "UTF-16LE";
-  if (first === 0xfe && second === 0xff) return "UTF-16BE";
-  if (!first && second && !third && fourth) return "UTF-16BE";
-  return first && second === 0 && third && fourth === 0 ? "UTF-16LE" : null;
-}
+/** Returns whether a body begins as UTF-16 does: with its byte order mark, or with zeros in two ASCII characters. */
+export const isUtf16 = (text: Uint8Array): boolean =>
+  encodingOf(text) !== "utf-8" || (text[0] === 0 && text[2] === 0) !== (text[1] === 0 && text[3] === 0);
 
 export const isUtf8 = (text: Uint8Array): boolean => firstWrongByte(text) < 0;
 

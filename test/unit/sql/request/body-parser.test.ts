@@ -149,9 +149,9 @@ describe("the request body parser", () => {
     [bytes('["a",\n["b",\n"K', 0xf6, 'ln"]]'), "the text is not UTF-8: byte 0xf6 in line 3, at offset 14."],
     [bytes('[["a",{"', 0xc3, 'é":1}]]'), "the text is not UTF-8: byte 0xc3 in line 1, at offset 8."],
     [bytes('["a\\n', 0xed, 0xa0, 0x80, '"]'), "the text is not UTF-8: byte 0xed in line 1, at offset 5."],
-    [utf16('["a"]'), "the text is UTF-16LE, not UTF-8"],
-    [utf16('\ufeff["a"]'), "the text is UTF-16LE, not UTF-8"],
-    [utf16('["a"]').reverse(), "the text is UTF-16BE, not UTF-8"],
+    [utf16('["a"]'), "the text is UTF-16, not UTF-8"],
+    [utf16('\ufeff["a"]'), "the text is UTF-16, not UTF-8"],
+    [utf16('["a"]').reverse(), "the text is UTF-16, not UTF-8"],
   ])(
     "a request body that is not UTF-8 is rejected with an error that locates or names the problem (case %#)",
     (body, fault) => {
@@ -177,8 +177,8 @@ describe("the request body parser", () => {
         expect(sqlOf(text)).toContain(`byte 0xf6 in line ${lines}, at offset ${at}`);
       }
     }
-    expect(sqlOf(utf16("SELECT").reverse())).toBe("the text is UTF-16BE, not UTF-8. Save it as UTF-8");
-    expect(sqlOf(utf16(sql))).toBe("the text is UTF-16LE, not UTF-8. Save it as UTF-8");
+    expect(sqlOf(utf16("SELECT").reverse())).toBe("the text is UTF-16, not UTF-8. Save it as UTF-8");
+    expect(sqlOf(utf16(sql))).toBe("the text is UTF-16, not UTF-8. Save it as UTF-8");
     expect(sqlOf(utf16("\ufeffSELECT \ud800 1"))).toBe("the text is UTF-16, but damaged");
   });
 
