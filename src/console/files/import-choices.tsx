@@ -11,19 +11,20 @@ interface SelectProps<T> {
 }
 
 export function Select<T>({ label, options, names, value, set, isLabelHidden }: SelectProps<T>): VNode {
+  const chosen = (options as readonly unknown[]).indexOf(value);
   return (
     <label>
       <span class={isLabelHidden ? "unseen" : ""}>{label}</span>
       <select
-        value={value === undefined ? -1 : options.indexOf(value)}
+        value={chosen}
         onChange={({ currentTarget }) => {
-          const option = options[currentTarget.selectedIndex];
-          if (option !== undefined) set(option);
+          for (const [at, option] of options.entries()) if (String(at) === currentTarget.value) set(option);
         }}
       >
+        {chosen < 0 && <option value={chosen}>{String(value ?? "automatic")}</option>}
         {options.map((option, at) => (
           <option key={at} value={at}>
-            {names?.[at] ?? String(option)}
+            {names?.[at] ?? String(option ?? "automatic")}
           </option>
         ))}
       </select>
@@ -31,19 +32,25 @@ export function Select<T>({ label, options, names, value, set, isLabelHidden }: 
   );
 }
 
-const encodings = [
-  "utf-8",
-  "utf-16le",
-  "utf-16be",
-  "windows-1252",
-  "windows-1250",
-  "windows-1251",
-  "macintosh",
-  "shift_jis",
-  "gb18030",
-  "big5",
-  "euc-kr",
-];
+const encodings = {
+  "utf-8": "Unicode",
+  "utf-16le": "Unicode",
+  "utf-16be": "Unicode",
+  "windows-1252": "Western",
+  macintosh: "Western",
+  "windows-1250": "Central European",
+  "windows-1251": "Cyrillic",
+  "windows-1253": "Greek",
+  "windows-1254": "Turkish",
+  "windows-1255": "Hebrew",
+  "windows-1256": "Arabic",
+  "windows-1257": "Baltic",
+  "windows-874": "Thai",
+  shift_jis: "Japanese",
+  gb18030: "Chinese",
+  big5: "Chinese",
+  "euc-kr": "Korean",
+};
 
 interface Props {
   readonly source: Source;
@@ -51,7 +58,7 @@ interface Props {
   readonly choose: (choices: Choices) => void;
 }
 
-/** The controls that correct what the import has guessed. */
+/** The controls for the options of an import. Their labels are the names that its refusals use. */
 export const ImportChoices = ({ source, used, choose }: Props): VNode => (
   <>
     {!isWorkbook(source) ? (
@@ -63,11 +70,17 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
           value={used.separator}
           set={(separator) => choose({ separator })}
         />
-        <Select label="Encoding" options={encodings} value={used.encoding} set={(encoding) => choose({ encoding })} />
+        <Select
+          label="Encoding"
+          options={Object.keys(encodings)}
+          names={Object.entries(encodings).map(([name, script]) => `${name} (${script})`)}
+          value={used.encoding}
+          set={(encoding) => choose({ encoding })}
+        />
         <Select
           label="Values"
           options={[false, true]}
-          names={["guess", "lossless"]}
+          names={["automatic", "lossless"]}
           value={used.isLossless ?? false}
           set={(isLossless) => choose({ isLossless, mark: undefined, dates: undefined })}
         />
@@ -90,12 +103,18 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
           value={used.mark}
           set={(mark) => choose({ mark })}
         />
-        <Select<Choices["dates"] | "guess">
+        <Select
           label="Dates"
-          options={["guess", "dmy", "mdy", "keep"] as const}
-          names={["guess", "day first", "month first", "keep"]}
-          value={used.dates ?? "guess"}
-          set={(dates) => choose({ dates: dates === "guess" ? undefined : dates })}
+          options={[undefined, "dmy", "mdy", "keep"] as const}
+          names={["automatic", "dmy (day first)", "mdy (month first)", "keep"]}
+          value={used.dates}
+          set={(dates) => choose({ dates })}
+        />
+        <Select
+          label="Footer"
+          options={[undefined, "keep", "drop"] as const}
+          value={used.footer}
+          set={(footer) => choose({ footer })}
         />
       </>
     )}
@@ -111,7 +130,7 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
       <input
         type="number"
         min={0}
-        placeholder="guess"
+        placeholder="auto"
         value={used.skip ?? ""}
         onInput={({ currentTarget: { value } }) =>
           choose({ skip: /^\d{1,9}$/.test(value) ? Number(value) : undefined })

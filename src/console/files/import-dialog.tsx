@@ -7,6 +7,7 @@ import {
   creationOf,
   insertOf,
   isWorkbook,
+  type Plan,
   readingOf,
   type Source,
   sourceOf,
@@ -109,8 +110,8 @@ async function contentOf(file: File): Promise<Uint8Array> {
   return new Uint8Array(content);
 }
 
-/** Sends the file itself. The node makes the same guesses as the preview. */
-async function store(file: File, source: Source, table: string, choices: Choices): Promise<void> {
+/** Sends the file itself, which the node reads as the preview did. */
+async function store(file: File, source: Source, { table, remarks }: Plan, choices: Choices): Promise<void> {
   const { page = 0, mark: decimal, hasHead: header, isLossless: lossless, columns, ...others } = choices;
   const sheet = isWorkbook(source) ? source[page]?.name : undefined;
   const given = { table, decimal, header, lossless, sheet, columns: JSON.stringify(columns), ...others };
@@ -119,9 +120,12 @@ async function store(file: File, source: Source, table: string, choices: Choices
   await slots.refresh(() =>
     send("db/execute", { body: JSON.parse(ticketRequest()) }, (answer) => answer.text()).catch(String),
   );
-  const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}&${keyParameter(slots.take())}`, {
-    body: file,
-  }).catch((error) => {
+  const { rows, warnings } = await sendOnce<{ rows: number; warnings: string[] }>(
+    `db/import?${query}&${keyParameter(slots.take())}`,
+    {
+      body: file,
+    },
+  ).catch((error) => {
     throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   });
   await loadSchema();
@@ -129,7 +133,8 @@ async function store(file: File, source: Source, table: string, choices: Choices
   touch([name]);
   close();
   go(tableLink(name));
-  notify(`Imported ${counted(rows, "row")} into ${name}`);
+  const news = warnings.filter((warning) => !remarks.includes(warning));
+  notify([`Imported ${counted(rows, "row")} into ${name}`, ...news].join(". "), news.length > 0);
 }
 
 function namingError(columns: Choices["columns"]): string | null {
@@ -144,9 +149,19 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
   const table = useSignal(useMemo(() => freeName(file), []));
   const choices = useSignal<Choices>(/\.lossless\b.*\.csv/i.test(file.name) ? { isLossless: true } : {});
   const storing = useAction();
-  const { columns, ...format } = choices.value;
-  const whole = useMemo(() => orFault(() => readingOf(source, format)), [JSON.stringify(format)]);
-  const named = useMemo(() => (columns ? orFault(() => readingOf(source, choices.value)) : whole), [whole, columns]);
+  const { columns, types, ...format } = choices.value;
+  // The preview has the controls for columns and types, so it must outlast the refusals that they cause or settle.
+  const [plain, whole] = useMemo(() => {
+    const read = orFault(() => readingOf(source, format));
+    return [
+      read,
+      typeof read === "string" ? orFault(() => readingOf(source, { ...format, allowsJoinedRows: true })) : read,
+    ];
+  }, [JSON.stringify(format)]);
+  const named = useMemo(
+    () => (columns || types ? orFault(() => readingOf(source, choices.value)) : plain),
+    [plain, columns, types],
+  );
   const existing = useMemo(() => tableNamed(table.value.trim()), [table.value]);
   const hasFailed = useRef(false);
   hasFailed.current ||= typeof whole === "string";
@@ -170,7 +185,7 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
       ref={form}
       onSubmit={(event) => {
         event.preventDefault();
-        if (plan !== null) storing.start(() => store(file, source, plan.table, choices.value));
+        if (plan !== null) storing.start(() => store(file, source, plan, choices.value));
       }}
     >
       <div class="choices">
@@ -192,17 +207,17 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
         </datalist>
         <ImportChoices
           source={source}
-          used={{ ...(reading?.used ?? format), skip: format.skip }}
+          used={{ ...(typeof whole === "string" ? format : whole.used), skip: format.skip }}
           choose={chooseFormat}
         />
       </div>
       <FirstLines source={source} choices={format} isOpen={hasFailed.current} choose={chooseFormat} />
       {typeof whole === "object" && (
         <Preview
-          key={JSON.stringify({ ...format, types: null })}
-          {...{ whole, plan, choose }}
+          key={JSON.stringify(format)}
+          {...{ whole, plan, types, choose }}
           table={existing}
-          targets={reading ? targetsOf(whole, reading, existing) : (columns ?? [])}
+          targets={reading ? targetsOf(whole, reading, existing) : (columns ?? whole.columns.map(({ name }) => name))}
         />
       )}
       {plan && <code>{existing ? `${insertOf(plan)} VALUES …` : creationOf(plan)}</code>}

@@ -9,6 +9,7 @@ interface Props {
   /** The file with all its columns, under their own names. */
   readonly whole: Reading;
   readonly plan: Plan | null;
+  readonly types: Choices["types"];
   readonly targets: readonly (string | null)[];
   /** The table that gets the rows, if it exists. */
   readonly table: Table | undefined;
@@ -16,7 +17,7 @@ interface Props {
 }
 
 /** The controls that rename a column or map it to one of a table, choose its type, or leave it out. */
-function ColumnHead({ whole, targets, table, choose, at }: Props & { readonly at: number }): VNode {
+function ColumnHead({ whole, types, targets, table, choose, at }: Props & { readonly at: number }): VNode {
   const { name = "", type } = whole.columns[at] ?? {};
   const target = targets[at] ?? null;
   const setTarget = (chosen: string | null): void => choose({ columns: targets.with(at, chosen) });
@@ -51,14 +52,17 @@ function ColumnHead({ whole, targets, table, choose, at }: Props & { readonly at
           onChange={({ currentTarget }) => setTarget(currentTarget.value.trim() || name)}
         />
       )}
-      {target !== null && !options && !whole.used.isLossless && (
+      {target !== null && !whole.used.isLossless && (
         <Select
           label={`Type of ${name}`}
           isLabelHidden
-          options={columnTypes}
-          names={columnTypes.map((own) => own.toLowerCase())}
-          value={type}
-          set={(own) => choose({ types: targets.map((_, other) => (other === at ? own : whole.used.types?.[other])) })}
+          options={[undefined, ...columnTypes]}
+          names={[
+            table ? "as declared" : `automatic (${type?.toLowerCase()})`,
+            ...columnTypes.map((own) => own.toLowerCase()),
+          ]}
+          value={types?.[at]}
+          set={(own) => choose({ types: targets.map((_, other) => (other === at ? own : types?.[other])) })}
         />
       )}
     </>
@@ -68,7 +72,8 @@ function ColumnHead({ whole, targets, table, choose, at }: Props & { readonly at
 /** The first rows as they will be stored, below the controls of each column. */
 export function Preview(props: Props): VNode {
   const { whole, plan, targets } = props;
-  const columns = whole.columns.map((own) => plan?.columns.find(({ place }) => place === own.place) ?? own);
+  const planned = plan?.columns.map((column) => ({ ...column, absentSql: column.absentSql && "DEFAULT" }));
+  const columns = whole.columns.map((own) => planned?.find(({ place }) => place === own.place) ?? own);
   const look = (at: number): string => (targets[at] === null ? "deleted" : "");
   return (
     <div class="preview">
@@ -89,8 +94,8 @@ export function Preview(props: Props): VNode {
                 const sql = fieldSql(fields[column.place], column, whole.mark);
                 return (
                   <td key={at} class={look(at)}>
-                    {sql === "NULL" ? (
-                      <span class="absent">NULL</span>
+                    {sql === "NULL" || sql === "DEFAULT" ? (
+                      <span class="absent">{sql}</span>
                     ) : (
                       lineOf(sql.startsWith("'") ? sql.slice(1, -1).replaceAll("''", "'") : sql, 40)
                     )}

@@ -85,6 +85,46 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     expect(await sql("SELECT day, n FROM list")).toEqual([["2026-01-31", 2]]);
   });
 
+  test.each([
+    ["windows-1251 (Cyrillic)", Buffer.from("name\n\xc8\xe2\xe0\xed\n", "latin1"), "Line 2 is not valid UTF-8"],
+    ["utf-16le (Unicode)", Buffer.from("name\nИван\n", "utf16le"), "UTF-16 without a byte order mark"],
+  ])("the import dialog refuses a file in %s until that encoding is chosen", async (encoding, bytes, refusal) => {
+    const tab = await drop("people.csv", bytes);
+    await tab.shows("dialog .fault", refusal);
+    expect(await tab.violations()).toEqual([]);
+    await tab.page.getByLabel("Encoding").selectOption(encoding);
+    await tab.shows(".preview td", "Иван");
+    await finish(tab, "Import 1 row");
+    expect(await sql("SELECT name FROM people")).toEqual([["Иван"]]);
+  });
+
+  test.each([
+    ["decimal", "n;m\n1,500;x\n2,250;y\n3.125;z\n", "Decimal mark", "comma", [1.5, 2.25, 3125]],
+    ["footer", "m,n\nx,1\ny,2\n\nSource: us\n", "Footer", "keep", [1, 2, null]],
+    ["footer", "m,n\nx,1\ny,2\n\nSource: us\n", "Footer", "drop", [1, 2]],
+    ["types", "m,n\nx,007\n", "Type of n", "real", [7]],
+    ["types", 'n,m,k\n1,"5,1\n2,6,2\n3,7",3\n4,8,4\n', "Type of m", "text", [1, 4]],
+  ])("the import dialog offers the option %s after the refusal of %j", async (option, file, label, choice, stored) => {
+    await sql("CREATE TABLE known (n REAL, m TEXT, k)");
+    const tab = await drop("new.csv", file);
+    await tab.page.getByLabel("New table").fill("known");
+    await tab.shows("dialog .fault", option);
+    await tab.page.getByLabel(label).selectOption(choice);
+    await tab.page.getByRole("button", { name: /^Import \d/ }).click();
+    await tab.shows(".notice, .fault", /^Imported/);
+    expect((await sql("SELECT n FROM known")).flat().map((n) => n && Number(n))).toEqual(stored);
+  });
+
+  test("the import dialog shows where a default applies, and reports the rows that the table has skipped", async () => {
+    await sql("CREATE TABLE orders (item UNIQUE ON CONFLICT IGNORE, quantity DEFAULT 1)");
+    const tab = await drop("new.ndjson", '{"item":"tea"}\n{"item":"tea","quantity":3}\n');
+    await tab.page.getByLabel("New table").fill("orders");
+    await tab.shows(".preview .absent", "DEFAULT");
+    await finish(tab, "Import 2 rows");
+    await tab.shows(".notice", /^Imported 1 row into orders.*skipped 1 of the file's 2 rows/);
+    expect(await sql("SELECT * FROM orders")).toEqual([["tea", 1]]);
+  });
+
   test("the import dialog maps a file's columns to the columns of an existing table", async () => {
     await sql(...music);
     const tab = await drop("new.csv", "Song,PRICE,Shop\nBlue,2.5,x\nRed,free,y\n");
@@ -92,8 +132,9 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     await tab.shows("dialog .fault", "track has no column for “Song”");
     await tab.page.getByLabel("Column for Song").selectOption("→ title");
     await tab.page.getByLabel("Import Shop").uncheck();
+    await tab.shows("dialog .fault", "“free” is not a number");
+    await tab.page.getByLabel("Type of PRICE").selectOption("text");
     await tab.shows("form > code", "INSERT INTO track (title, price) VALUES");
-    await tab.shows(".warnings", /price .*free/);
     expect(await tab.violations()).toEqual([]);
     await finish(tab, "Import 2 rows");
     expect(await sql("SELECT title, price FROM track WHERE id = 5")).toEqual([["Blue", 2.5]]);

@@ -86,12 +86,7 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
 }
 
 /** Returns the table with a column for each name that any line has. */
-export function jsonSheet(
-  pieces: () => Iterable<string>,
-  start: string,
-  lengthMax: number,
-  isLossless = false,
-): Sheet & { readonly hasKeys: true } {
+export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthMax: number, isLossless = false): Sheet {
   const objectsOf = arrayStart.test(start) ? arrayItems : textLines;
   const heads: string[] = [];
   const places = new Map<string, number>();
