@@ -76,7 +76,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "tabular/writing": { modules: ["sql/words"] },
   "tabular/excel": { modules: ["base"], packages: ["fflate", "saxen"] },
-  "tabular/reading": { modules: ["base", "tabular/writing", "tabular/excel"] },
+  "tabular/reading": { modules: ["base", "sql/words", "tabular/writing", "tabular/excel"] },
   "consensus/metadata": { modules: ["base"] },
   "consensus/raft": { modules: ["base", "consensus/metadata"] },
   "consensus/node": { modules: ["base", "consensus/raft"] },

@@ -1,6 +1,7 @@
 /** From the bytes of a file to its table. Whatever nobody has chosen is inferred from the whole file. */
 
 import { encodingOf, foreignFileError } from "../../base/mod.ts";
+import { codeOf } from "../../sql/words/mod.ts";
 import type { Allowance, Page } from "../excel/mod.ts";
 import { distinctNames } from "../writing/mod.ts";
 import { ColumnTally, KeyTally } from "./column-tally.ts";
@@ -84,6 +85,8 @@ interface DeclaredColumn extends Pick<Column, "name" | "place" | "isKey"> {
 
 const unlimited: Allowance = { take: () => undefined, pause: async () => undefined };
 
+const dumpStart = /^(?:; )*(?:(?:pragma|set) \w+ =|begin transaction ;|(?:create table|drop table|insert into) [^,;|])/;
+
 /** Opens a file. Throws if it has a known format that holds no table. */
 export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise<Source> {
   const start = String.fromCharCode(...bytes.subarray(0, 16));
@@ -103,12 +106,7 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
   const foreign = foreignFileError(bytes.subarray(0, 512));
   if (foreign !== null) throw new InvalidFileError(foreign);
   const text = startOf(bytes, 2000);
-  if (
-    /^(?:\s|--[^\n]*\n|\/\*[^*]*\*\/;?)*(?:PRAGMA \w+ ?=|SET \w+ = |BEGIN TRANSACTION;|(?:CREATE|DROP) TABLE |INSERT INTO )/.test(
-      text,
-    )
-  )
-    throw new InvalidFileError("This file is SQL. Run it with .read or /db/load.");
+  if (dumpStart.test(codeOf(text))) throw new InvalidFileError("This file is SQL. Run it with .read or /db/load.");
   // A first field such as `<TICKER>` is a name.
   if (/^\s*(?:\[\s*[["\d]|\{\s*\n\s*"|<[?!]|<[a-z](?![^<>]*>"?[,;\t|])(?:[^>]*=|[\s\S]*(?:<\/|\/>)))/i.test(text))
     throw new InvalidFileError(

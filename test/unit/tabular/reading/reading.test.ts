@@ -170,6 +170,7 @@ describe("a CSV file", () => {
     ["an empty line among rows", "a,b\nx,y\nv,w\n\nz,u\nq,5\n", "a b", 4],
     ["dates as column names", "item,2026-01-01,2026-02-01\ntea,1,2\n", "item 2026-01-01 2026-02-01", 1],
     ["years as column names", "2024,2025\n1,2\n", "2024 2025", 1],
+    ["keywords of SQL as column names", "Drop table,it's\nx,1\n", "Drop table it's", 1],
     ["angle brackets in its column names", "<TICKER>,<CLOSE>\nAAA,1.5\n", "<TICKER> <CLOSE>", 1],
     ["commas in its only column", "name\nSmith, Ann\nReed, Tom\nHolt, Mia\n", "name", 3],
     ["payment rows and no header", "31.01.2026,Rent,-$5.00\n01.02.2026,Food,-$6.00\n", "column_1 column_2 column_3", 2],
