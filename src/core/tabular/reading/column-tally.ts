@@ -102,7 +102,8 @@ export class ColumnTally {
     (isTwoWay ? this.twoWays : this.proofs)[mark].add(line, text);
     this.hasFraction ||= !isTwoWay;
     this.mayBeVersions &&= mark === "." && !isNegative && (scale === 1 || text[text.length - scale] !== "0");
-    if (!this.mayBeVersions) return;
+    // Versions rarely count up to 50, whereas prices such as `1.5` beside `1.50` are common.
+    if (!this.mayBeVersions || text.charAt(text.length - scale) >= "5") return;
     const value = Number(text);
     const length = this.#lengths.get(value);
     if (length === undefined && this.#lengths.size < this.#lengthsMax) this.#lengths.set(value, text.length);

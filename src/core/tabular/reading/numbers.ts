@@ -117,7 +117,7 @@ export function isRounded(sql: string): boolean {
 }
 
 /** An IP address, a phone number, or a list such as `101,102,103`. */
-const groupedCode = /^(?:(?:[01]?\d?\d|2[0-4]\d|25[0-5])(?:\.|$)){4}$|^\d{3}(?:[\s,]\d{3}){2,}$/;
+const groupedCode = /^(?:(?:[01]?\d?\d|2[0-4]\d|25[0-5])(?:\.|$)){4}$|^\d{3}(?:[\s,.]\d{3}){2,}$/;
 
 /** Returns whether a number may just as well be a code, such as `+4930` or `(1)`. Some registries write phone numbers as `+1.2025550123`. */
 export function mayBeCode(text: string, { sql, signs, isGrouped }: WrittenNumber): boolean {
