@@ -42,7 +42,7 @@ function isOneColumn([head = [], ...rows]: readonly Texts[]): boolean {
 }
 
 /** Returns whether a line that was split at its commas has semicolons, and commas only between digits. */
-const hasDecimalCommas = (line: Texts): boolean => /^(?!.*(?:\D,|,\D)).*;/.test(line.join());
+const hasDecimalCommas = (line: Texts = []): boolean => /^(?!.*(?:\D,|,\D)).*;/.test(line.join());
 
 /** Returns the separator that splits most lines evenly. Commas also stand in numbers and sentences, so they lose a tie. */
 export function* guessSeparator(text: string): Work<Separator> {
@@ -54,9 +54,7 @@ export function* guessSeparator(text: string): Work<Separator> {
     // Rows may lack their last values, so those with only one don't count below a header with more.
     const widths = lines.map(({ length }) => length);
     const [width, times] = commonest(widths[0] === 1 ? widths : widths.filter((own) => own > 1));
-    const isInValues =
-      separator === "," &&
-      (isOneColumn(lines) || lines.every((line) => line.length !== width || hasDecimalCommas(line)));
+    const isInValues = separator === "," && (isOneColumn(lines) || hasDecimalCommas(lines[widths.indexOf(width)]));
     const fit = width < 2 || isInValues ? 0 : times;
     // A table at the end may be shorter than its preamble. It has a header, and values below it.
     const [endWidth] = commonest(lines.slice(-5).flatMap(({ length }) => (length > 1 ? length : [])));
@@ -67,12 +65,7 @@ export function* guessSeparator(text: string): Work<Separator> {
       rows.length > 1 && !head.some(isValue) && (endWidth > 2 || rows.slice(0, 2).every((row) => row.some(isValue)));
     // Counted from the end, because the separators agree least about the lines of a preamble.
     const rest = fit === 0 ? lines.length : lines.length - 1 - lines.findLastIndex(({ length }) => length === width);
-    fits.push({
-      separator,
-      fit,
-      rest,
-      tableLines: isTable && !isInValues ? table.length : 0,
-    });
+    fits.push({ separator, fit, rest, tableLines: isTable && !isInValues ? table.length : 0 });
   }
   const best = fits.reduce((best, other) => (other.fit > best.fit ? other : best));
   // A single column gets a separator that leaves its values whole.

@@ -1,7 +1,7 @@
 /** The table within the lines of a file: its heads and its rows. */
 import { type Field, InvalidFileError, type Line, nothingBelow, type Sheet, textIn, type Work } from "./lines.ts";
 import { type Footer, type TableEnd, tableEnd } from "./table-end.ts";
-import { extentOf, isComment, nearMax, roleOf, tableStart } from "./table-start.ts";
+import { extentOf, isComment, isValue, nearMax, roleOf, tableStart } from "./table-start.ts";
 import { Occurrences } from "./warnings.ts";
 
 const isFilled = (field: Field): boolean => textIn(field).trim() !== "";
@@ -64,15 +64,16 @@ export function* sheetOf(
     return null;
   }
 
-  /** Returns whether a line among the rows is a comment, or the header again, as in concatenated files. */
+  // Concatenated files repeat the header, but in a table of words such a line may be a row.
+  const dropsRepeats = hasHead && first.length > 1 && below.some((row) => row.some(isValue));
+
+  /** Returns whether a line among the rows is a comment, or the header again. */
   function isAside({ fields }: Line): boolean {
     const text = textIn(fields[0]);
     if (headChoice === false) return false;
     if (fields.length < first.length || text === "```") return isComment([text]);
-    const isLikeHead = hasHead && first.length > 1 && (text === first[0] || text === names[0]);
-    return (
-      isLikeHead && fields.length === first.length && names.every((name, at) => textIn(fields[at]).trim() === name)
-    );
+    const isLikeHead = dropsRepeats && fields.length === first.length && (text === first[0] || text === names[0]);
+    return isLikeHead && names.every((name, at) => textIn(fields[at]).trim() === name);
   }
 
   const isRow = (line: Line): boolean =>

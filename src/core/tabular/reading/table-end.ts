@@ -14,7 +14,7 @@ const totalName =
 
 function numberOf(field: Field | undefined, mark: DecimalMark): number {
   const isTyped = typeof field === "object" && field.type !== "TEXT";
-  return isTyped ? Number.parseFloat(field.text) : Number(numberIn(textIn(field), mark) ?? Number.NaN);
+  return isTyped ? Number.parseFloat(field.text) : Number(numberIn(textIn(field).replace("%", ""), mark) ?? Number.NaN);
 }
 
 /** Returns whether all, some or none of the numbers in a line are the sums of the rows above it. A coincidence counts as `some`. */

@@ -49,6 +49,12 @@ function valuePlaces(rows: readonly Texts[]): readonly number[] {
   return places.filter((place) => share(place) > 0);
 }
 
+/** Returns whether a line has the same kinds of values as some rows, in most of the columns at `places`. */
+function isLike(line: Texts, rows: readonly Texts[], places: readonly number[]): boolean {
+  const fits = (at: number): boolean => isValue(line[at]) && rows.some((row) => kindOf(row[at]) === kindOf(line[at]));
+  return places.filter(fits).length * 2 > places.length;
+}
+
 /** Returns whether a line names the columns of the rows below it, is one of them, or may be either. */
 export function roleOf(line: Texts, rows: readonly Texts[]): "header" | "row" | "either" {
   const places = valuePlaces(rows);
@@ -96,10 +102,12 @@ function afterTitles(lines: readonly Texts[]): number {
   return Math.max(0, start);
 }
 
-/** Returns whether the lines from `start` up to `at` are the preamble of a table that begins there, or may be. */
+/**
+ * Returns whether the lines from `start` up to `at` are the preamble of a table that begins there, or may be. They are if they hold
+ * neither a header nor a row that fits its columns. If they hold just one of the two, an empty line below them leaves it open.
+ */
 function endsPreamble(sample: readonly Line<string>[], start: number, at: number): boolean | "maybe" {
   const [first = [], line = []] = [sample[start]?.fields, sample[at]?.fields];
-  const extent = extentOf(line);
   const isApart = hasGap(sample[at - 1], sample[at]) && !hasGap(sample[at], sample[at + 1]);
   const isMarked = isLabeled(first) || (first[0]?.startsWith("#") === true && first.length !== line.length);
   const mayBeHead = !isMarked && !first.some(isValue);
@@ -107,31 +115,25 @@ function endsPreamble(sample: readonly Line<string>[], start: number, at: number
   // Unless an empty line marks the place, a possible header gives way only to a fuller line of words.
   if (!isApart && ((mayBeHead && filledIn(first) >= filledIn(line)) || line.some(isValue))) return false;
   const rows = textsOf(sample, at + 1, nearMax);
-  const places = valuePlaces(rows);
   const width = commonest(rows.map(extentOf))[0];
-  if (extent < width) return false;
+  if (line.length < width) return false;
   const isHead = roleOf(line, rows) === "header";
   const above = textsOf(sample, start, at - start).filter((texts) => !isLabeled(texts));
   if (above.length === 0) return isHead || isApart;
-
-  // A table is not the preamble of another. A few lines with two values each are a list of facts.
-  const isList = filledIn(first) <= 2 && above.length <= nearMax;
+  // A table is not the preamble of another, but a few lines with two values each are a list of facts.
   const isEven = above.length > 1 && above.every((texts) => extentOf(texts) === extentOf(first));
-  if (mayBeHead && isEven && !isList) return false;
-  const isWider = above.every((texts) => extentOf(texts) < width || filledIn(texts) === 1);
-  const isLike = (texts: Texts, place: number): boolean =>
-    isValue(texts[place]) && rows.some((row) => kindOf(row[place]) === kindOf(texts[place]));
-  const hasRows = above
-    .slice(-nearMax)
-    .some((texts) => places.filter((place) => isLike(texts, place)).length * 2 > places.length);
-  if (isWider && isApart) return isHead || (!hasRows && "maybe");
+  if (mayBeHead && isEven && (filledIn(first) > 2 || above.length > nearMax)) return false;
+
+  const places = valuePlaces(rows);
+  const isNarrower = above.every((texts) => extentOf(texts) < width || filledIn(texts) === 1);
+  const hasRow = above.slice(-nearMax).some((texts) => isLike(texts, rows, places));
+  if (isApart && isNarrower) return isHead || (!hasRow && "maybe");
   if (!isHead) return false;
-  if (places.length === 0 && !isWider) return isApart && !mayBeHead && "maybe";
-  if (places.length === 0) return isMarked || first.length < line.length || (above.length > 1 && "maybe");
-  if (hasRows) return isApart && !mayBeHead && "maybe";
-  const namesAll =
-    first.length <= line.length && extentOf(first) >= width && places.every((place) => isWord(first[place]));
-  return !(mayBeHead && namesAll) || (isApart && isList && !isEven && "maybe");
+  const hasHead = mayBeHead && !isNarrower && places.every((place) => isWord(first[place]));
+  if (places.length > 0) return hasHead === hasRow ? !hasRow : isApart && "maybe";
+  // In a table of words, any line of its width fits, and a single narrower one may be a header that lacks a name.
+  if (!isNarrower) return isApart && !mayBeHead && "maybe";
+  return (above.length > 1 || !mayBeHead) && (first.length < line.length || "maybe");
 }
 
 /** Returns the place at which the table begins among the first lines that are not empty. Throws if two are possible. */

@@ -167,7 +167,7 @@ describe("a CSV file", () => {
     ["colons in its column names", "a:,b:\nx,y\nz,5\n", "a: b:", 2],
     ["comments among rows", "#made,by,us\na,b\n1,2\n# more\n3,4\n", "a b", 2],
     ["a string among numbers", "a,b\nx,unknown\ny,1\nz,2\n", "a b", 3],
-    ["an empty line among rows", "a,b\nx,y\nv,w\n\nz,u\nq,5\n", "a b", 4],
+    ["an empty line among rows", "a,b\nx,y\nv,w\n\nz,u\nq,r\n", "a b", 4],
     ["dates as column names", "item,2026-01-01,2026-02-01\ntea,1,2\n", "item 2026-01-01 2026-02-01", 1],
     ["years as column names", "2024,2025\n1,2\n", "2024 2025", 1],
     ["keywords of SQL as column names", "Drop table,it's\nx,1\n", "Drop table it's", 1],

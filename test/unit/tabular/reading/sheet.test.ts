@@ -52,6 +52,8 @@ describe("the start of a table", () => {
     ["Report,,\n,,\nAnn,2,3\nBob,5,6\n", "Ann Bob"],
     ["```csv\ncity\nRome\nOslo\n```", "Rome Oslo"],
     ["country,2024,2025\nFR,1,2\n", "FR"],
+    ["Bank,X\nOwner,Ann\n\nname,n,\nx,1,a\ny,2,b\n", "x y"],
+    ["key,value\na,b\nkey,value\n", "a key"],
   ])("in %j leaves the rows %s", (file, rows) => expect(firsts(file)).toBe(rows));
 
   test.each<[string, string, Choices, string]>([
@@ -74,6 +76,9 @@ describe("the start of a table", () => {
       { skip: 0 },
       "Ada Bob Cy",
     ],
+    ["Bank,X\nOwner,Ann\n\na,b\nx,1\ny,2\n", "The table may begin in line 1 or in line 4", { skip: 3 }, "x y"],
+    ["a,b\nx,y\nv,w\n\nz,u\nq,5\n", "The table may begin in line 1 or in line 5", { skip: 0 }, "x v z q"],
+    ["a,b\nx,y,z\nu,v,w\n", "Line 2 has 3 values for 2 columns", { skip: 1, hasHead: false }, "x u"],
     ["Account,12345\n\na,b\nx,1\ny,2\n", "The table may begin in line 1 or in line 3", { skip: 2 }, "x y"],
     ["a,b,c\nx,1,2\ny,3,4\n\nd,e,f,g\nz,1,2,3\nw,1,2,3\n", "Line 5 has 4 values for 3 columns", { skip: 4 }, "z w"],
   ])("in %j is left to the user", (file, message, choices, rows) => {
@@ -90,6 +95,7 @@ describe("the last row", () => {
     ["a,b,c\nx,1,5\ny,2,7\nTotal,,12\n", "Total 12"],
     ["a;b\nx;1.234,50 €\ny;0,50 €\nSumme;1.235,00 €\n", "Summe 1.235,00 €"],
     ["a,b,c\nx,5,10%\ny,7,20%\nTOTAL,12,\n", "TOTAL 12"],
+    ["a,b,c\nx,2,20%\ny,8,80%\nTotal,10,100%\n", "Total 10 100%"],
   ])("of %j is left out as a total", (file, shown) => {
     expect(firsts(file)).toBe("x y");
     expect(importedFile(file).warnings[0]).toContain(`Left out: ${shown} (1 line`);
@@ -172,4 +178,10 @@ test.each([
   ["city\nNew\tYork\nRome\nOslo\n", ["city"]],
 ])("the separator of %j is found outside its quotes", (file, names) => {
   expect(importedFile(file).names).toEqual(names);
+});
+
+test("one line of prose doesn't make decimal commas the separator", () => {
+  expect(firsts("31.01.2026;x;1,50\n01.02.2026;y;2,50\n02.02.2026;late, again\n")).toBe(
+    "2026-01-31 2026-02-01 2026-02-02",
+  );
 });
