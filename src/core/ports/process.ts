@@ -67,10 +67,10 @@ export interface Process {
   lockName(name: string): Promise<(() => void) | null>;
   /**
    * Writes a command's output to stdout synchronously, so that nothing is lost if the process exits right afterwards. Blocks on a slow
-   * reader, so a node must not use it. Returns false if the reader is gone.
+   * reader, so a node must not use it. Returns false if the reader is gone, and exits with 1 after any other error, such as a full disk.
    */
   writeOut(text: string): boolean;
-  /** Does the same for stderr, and drops the text if the reader is gone. */
+  /** Does the same for stderr, but drops the text after any error. */
   writeError(text: string): void;
   /** Writes to stdout without blocking. Resolves to true once the text is out, and to false if the reader is gone or `signal` aborts. */
   sendOut(text: string, signal?: AbortSignal): Promise<boolean>;

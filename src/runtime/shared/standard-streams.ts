@@ -2,7 +2,7 @@
 import { Buffer } from "node:buffer";
 import fs from "node:fs";
 import process from "node:process";
-import { codeOf, logLine } from "../../core/base/mod.ts";
+import { codeOf, logLine, messageOf } from "../../core/base/mod.ts";
 import type { Process } from "../../core/ports/mod.ts";
 import { clock, sleep, timers } from "./clock.ts";
 import { OutputQueue, type TryWrite } from "./output-queue.ts";
@@ -18,6 +18,8 @@ type StandardStreams = Pick<
 
 /** How long a command waits for the reader of its errors, if the descriptor doesn't block. */
 const errorWaitMsMax = 1000;
+/** Windows may report a closed pipe as EOF. */
+const readerGoneCodes = ["EPIPE", "ECONNRESET", "EOF"];
 
 export function createStandardStreams(streamWriter: StreamWriter): StandardStreams {
   // Created on first use, because most applications never see a line from the library.
@@ -29,7 +31,12 @@ export function createStandardStreams(streamWriter: StreamWriter): StandardStrea
   };
   let out: OutputQueue | undefined;
   return {
-    writeOut: (text) => writeAll(1, text, Number.POSITIVE_INFINITY),
+    writeOut(text) {
+      const error = writeAll(1, text, Number.POSITIVE_INFINITY);
+      if (error === null || readerGoneCodes.includes(codeOf(error))) return error === null;
+      writeAll(2, `fatal: can't write to standard output: ${messageOf(error)}\n`, errorWaitMsMax);
+      return process.exit(1);
+    },
     writeError: (text) => void writeAll(2, text, errorWaitMsMax),
     hasErrorTerminal: () => isTerminal(2),
     sendOut(text, signal) {
@@ -86,15 +93,12 @@ function areStreamsSame(): boolean {
   }
 }
 
-/**
- * Writes synchronously to a standard stream, and returns false if its reader is gone. The rest of the string is dropped after any
- * other error, or if a pipe stays full for `waitMsMax`.
- */
-function writeAll(stream: StandardStream, text: string, waitMsMax: number): boolean {
+/** Writes synchronously to a standard stream, and returns the error that stopped it, or null. A pipe may stay full for `waitMsMax`. */
+function writeAll(stream: StandardStream, text: string, waitMsMax: number): unknown {
   const converting = windowsConsole(stream);
   if (converting !== null) {
     converting.write(text);
-    return true;
+    return null;
   }
   let bytes = Buffer.from(text);
   let waitedMs = 0;
@@ -102,13 +106,11 @@ function writeAll(stream: StandardStream, text: string, waitMsMax: number): bool
     try {
       bytes = bytes.subarray(fs.writeSync(stream, bytes));
     } catch (error) {
-      const code = codeOf(error);
-      // Windows may report a closed pipe as EOF.
-      if (code !== "EAGAIN" || waitedMs >= waitMsMax) return code !== "EPIPE" && code !== "EOF";
+      if (codeOf(error) !== "EAGAIN" || waitedMs >= waitMsMax) return error;
       const pauseMs = waitedMs < 100 ? 1 : 10;
       sleep(pauseMs);
       waitedMs += pauseMs;
     }
   }
-  return true;
+  return null;
 }

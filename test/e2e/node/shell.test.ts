@@ -112,6 +112,11 @@ test.each(runtimesFor("bun"))(
       status: 0,
       stdout: "1\n",
     });
+    // Writes to a read-only descriptor fail, as they do on a full disk.
+    expect(pipe(`echo .dump | ${shell} 1</dev/null`)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("fatal: can't write to standard output: EBADF"),
+    });
     const file = join(workspace(), "pets.csv");
     writeFileSync(file, "name;weight\nRex;12,5\n");
     // The input stays for the next command.

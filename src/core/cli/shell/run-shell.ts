@@ -1,5 +1,6 @@
 import { build, homeOf } from "../../base/mod.ts";
 import { type ClientTls, FileError, type RuntimePorts } from "../../ports/mod.ts";
+import { codeOf } from "../../sql/words/mod.ts";
 import { readTls, readToken } from "../connection/mod.ts";
 import { ApiClient, NoResponseError } from "./api-client.ts";
 import { runFile, runLine } from "./commands.ts";
@@ -128,7 +129,7 @@ async function converse(
       session.say(`Connected to ${client.urlOf("").replace(/\/$/, "")} running version ${version}`);
     }
     const hasLines = work.lines.length === 0 && !terminal.isTyped;
-    while (hasReader && !(isScript && session.hasBailed)) {
+    while (!(isScript && session.hasBailed)) {
       // An error ends only the line that a person has typed, with the file that it reads.
       session.hasBailed = false;
       const address = client.database === null ? client.host : `${client.host}/${client.database}`;
@@ -138,6 +139,10 @@ async function converse(
       session.place = hasLines && next.type === "text" ? `line ${next.line}` : null;
       if (next.type === "unfinished") session.failResult("the last statement has no semicolon: it was not run");
       if (next.type !== "text" || isExit(next.text)) break;
+      if (!hasReader && codeOf(next.text) !== "") {
+        session.sayError("standard output is closed, so the rest of the script was not run");
+        break;
+      }
       if (hasLines && isScript && !script.isInTransaction && mayBeginDump(next.text)) {
         await script.flush();
         if (!session.hasBailed) await runFile(session, [next, ...(await input.readRest())], null);

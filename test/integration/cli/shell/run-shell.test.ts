@@ -30,6 +30,8 @@ interface Start {
   /** Makes the shell interactive, in a terminal of this size. */
   readonly size?: ReturnType<Terminal["window"]>;
   readonly monotonicMs?: () => number;
+  /** False if the reader of standard output is gone. */
+  readonly hasReader?: boolean;
 }
 
 async function run(args: readonly string[], start: Start = {}) {
@@ -47,7 +49,7 @@ async function run(args: readonly string[], start: Start = {}) {
     env: () => undefined,
     writeOut(text: string) {
       out += text;
-      return true;
+      return start.hasReader ?? true;
     },
     writeError(text: string) {
       error += text;
@@ -118,6 +120,16 @@ test("a script stops at its first error like arguments, and names the line", asy
     expect(await run(args, { input: lines })).toEqual({ code: 1, out: "1\n", error: `${error} (line 2)\n` });
   expect(await printed("SELECT group_concat(a) FROM log")).toBe("1,1,1\n");
   expect(await run(["app.db"])).toMatchObject({ code: 1, error: expect.stringContaining("'.restore app.db'") });
+});
+
+test("a script whose reader is gone fails only if statements are left", async () => {
+  const hasReader = false;
+  expect(await run([], { hasReader, input: ["SELECT 1;", "", "-- the end", ".exit"] })).toMatchObject({ code: 0 });
+  expect(await run([], { hasReader, input: [".bail off", "SELECT 1;", "SELECT 2;"] })).toEqual({
+    code: 1,
+    out: "1\n",
+    error: "ERR! standard output is closed, so the rest of the script was not run (line 3)\n",
+  });
 });
 
 test("after .bail off a script goes on, and still exits with 1", async () => {
