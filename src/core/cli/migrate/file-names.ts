@@ -60,14 +60,18 @@ const suggestsUndo = (name: string): boolean => /^u\d/i.test(name) || wordsOf(na
 
 /** What a step shares with the file that undoes it: its number, or else its other words. */
 const subjectOf = (name: string): string =>
-  /\d+(?:[-_.]\d+)*/.exec(name)?.[0] ??
+  /0*(\d+(?:[-_.]\d+)*)/.exec(name)?.[1] ??
   wordsOf(name)
     .filter((word) => !upWord.test(word) && !undoWord.test(word))
     .join(" ");
 
 /** Maps each file that may undo another to that one. `2_rollback.sql` may undo `2_notes.sql`, but `3_revert_prices.sql` alone is a step. */
 export function possibleUndos(names: readonly string[]): ReadonlyMap<string, string> {
+  const numbered = names.find((name) => /\d/.test(name));
   const undone = new Map<string, string>();
+  // Without a number, `undo_all.sql` would run after all the steps.
+  for (const name of names)
+    if (numbered !== undefined && !/\d/.test(name) && undoWord.test(wordsOf(name)[0] ?? "")) undone.set(name, numbered);
   for (const group of Map.groupBy(names, subjectOf).values()) {
     const step = group.find((name) => !suggestsUndo(name)) ?? group[0];
     for (const name of group) if (step !== undefined && name !== step && suggestsUndo(name)) undone.set(name, step);

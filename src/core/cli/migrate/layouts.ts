@@ -127,7 +127,7 @@ function flatLayout(paths: readonly string[]): readonly StepFile[] {
   const isNamedLikeStep = (path: string): boolean =>
     usesFlyway
       ? [flyway.versioned, flyway.repeated].some((pattern) => pattern.test(baseName(path)))
-      : path.split("/").some(isNumbered);
+      : /(?<![a-z\d])v?\d/i.test(path);
   const undone = possibleUndos(paths.filter((path) => !path.includes("/")));
   const refusalOf = (name: string): string | undefined => {
     if (name.includes("/"))

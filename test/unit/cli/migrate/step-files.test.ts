@@ -28,6 +28,7 @@ test.each([
   ["Postgrator", "001.do.sql 002.do.b.sql", "001.undo.sql 002.undo.other.sql"],
   ["yoyo", "0001.a.sql", "0001.a.rollback.sql __init__.py"],
   ["ordinary words", "1_add.sql 1_downloads.sql 2_thumbs_up.sql 3_thumbs_down.sql 4_undo.sql", "a.md"],
+  ["words for undoing in views", "V1__a.sql R__reverse_lookup.sql", "a.md"],
   ["names like hooks", "B1__a.sql beforeMigrate.sql bootstrap.sql", "a.md"],
   ["Prisma", "10_a/migration.sql 2_b/migration.sql", "migration_lock.toml 2_b/down.sql meta/notes.txt"],
   ["Diesel", "20170101000000_a/up.sql 2018-01-01-000000_b/up.sql", "20170101000000_a/down.sql"],
@@ -35,7 +36,11 @@ test.each([
   ["short dates", "20180114171611_a/up.sql 2019-01-01_b/up.sql 20200101_1200_c/up.sql", "a.md"],
   ["numbered directories", "2-a/up.sql 10-b/up.sql", "2-a/down.sql"],
   ["other SQL files", "1_a/up.sql", "schema.sql 1_a/notes.sql"],
-  ["subdirectories", "1.sql", "old/up.sql seeds/users.sql archive/0.sql archive/0_a/up.sql undo/1.down.sql"],
+  [
+    "subdirectories",
+    "1.sql",
+    "old/up.sql seeds/i18n.sql sqlite3/users.sql archive/0.sql archive/0_a/up.sql undo/1.down.sql",
+  ],
   ["Flyway's subdirectories", "V2__a.sql", "archive/V1__a.sql dumps/2026.sql undo/U2__a.sql"],
   ["Flyway's snapshots", "B5__all.sql V6__a.sql afterMigrate.sql", "B2__all.sql B6__all.sql"],
   ["Flyway", "V1__a.sql V1.1__b.sql V1_2__c.sql V1.10.sql V10__d.sql R__a.sql R__a_b.sql", "U1__z.sql U1.10.sql"],
@@ -54,7 +59,10 @@ test.each([
   ["6_notes.sql", "6_rollback.sql"],
   ["7_notes.sql", "7_notesDown.sql"],
   ["V8_a.sql", "U8_a.sql"],
+  ["009_f.sql", "9_f_down.sql"],
   ["notes_up.sql", "notes_down.sql"],
+  ["1_a.sql", "undo.sql"],
+  ["V1__a.sql", "RollbackAll.sql"],
 ])("beside %s, %s is refused", (step, undo) => {
   expect(refusalsOf(read(`${step} ${undo}`))).toEqual([
     expect.stringContaining(`${undo}: its name suggests that this file undoes ${step}: end the name with .down.sql`),
@@ -66,6 +74,8 @@ test.each([
   ["V1__a.sql views/R__b.sql", "views/R__b.sql"],
   ["1.sql new/01/2.sql 3.sql", "new/01/2.sql"],
   ["1.sql 2_b/schema.sql", "2_b/schema.sql"],
+  ["step_1.sql new/step_2.sql", "new/step_2.sql"],
+  ["1.sql release-2/notes.sql", "release-2/notes.sql"],
 ])("among %s, the step %s is refused", (names, nested) => {
   const steps = read(names);
   expect(namesOf(steps)).toBe(names);

@@ -78,6 +78,7 @@ describe.each([
   "-- down payments",
   "-- down_migration",
   "-- migrate down",
+  "-- goose Down",
   "-- Downgrade trial users",
   "--rollback DROP TABLE a;",
   "-- 2. Roll back (by hand)",
