@@ -30,7 +30,7 @@ export {
 } from "./help-text.ts";
 export { type HostEnvironment, hostEnvironmentOf } from "./host-environment.ts";
 export { memoryLimit, systemText } from "./memory-limit.ts";
-export { type AnyOption, bool, type Options, string, uint } from "./option.ts";
+export { type AnyOption, bool, type Option, type Options, string, uint } from "./option.ts";
 export { optionGroups } from "./option-table.ts";
 export { readAheadWarning } from "./read-ahead.ts";
 export { shownCommand } from "./shown-command.ts";

@@ -74,7 +74,7 @@ interface OptionDetails {
 }
 
 /** One flag whose values are of type T. */
-interface Option<T extends boolean | string | bigint> extends OptionDetails {
+export interface Option<T extends boolean | string | bigint> extends OptionDetails {
   readonly type: OptionType;
   readonly initial: T;
   /** Placeholder for the value in `-help`: `HOST:PORT`, `FILE`. Null for a bool. */

@@ -1,6 +1,6 @@
 import { done, messageOf } from "../../base/mod.ts";
 import { connect, type Fetch } from "../../client/http/mod.ts";
-import { bool, flagsText, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
+import { bool, flagsText, type Option, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
 import type { ClientTls, HttpClient, RuntimePorts } from "../../ports/mod.ts";
 import {
   connectionError,
@@ -14,16 +14,19 @@ import {
 import { errorText, type MigrationJob, migrateDirectory } from "./migrate-directory.ts";
 import { readDirectory } from "./step-files.ts";
 
+/** These flags have no default, because 0 is a count like any other. */
+const stepCount = (sentence: string): Option<bigint> => ({ ...uint(0n, "N", sentence), initialText: "" });
+
 export const migrateOptions = {
   ...connectionOptions,
   prefix: string("", "TEXT", "Migrate all named databases whose names begin with TEXT."),
   all: bool(false, "Migrate all named databases."),
   template: string("", "NAME", "With -prefix or -all: migrate this database first, and stop if it fails."),
-  baseline: uint(0n, "N", "Number of steps that a database with tables, but without a record, has already had."),
+  baseline: stepCount("Number of steps that a database with tables, but without a record, has already had."),
   "dry-run": bool(false, "List the steps that are applied, pending or in conflict, and change nothing."),
   "out-of-order": bool(false, "Also apply new files that come before applied ones, as after a merge."),
   "allow-ahead": bool(false, "Accept a database that has had later steps too, as after a rolled-back deployment."),
-  repair: uint(0n, "N", "Record the first N files as applied without running them, as after a squash."),
+  repair: stepCount("Record the first N files as applied without running them, as after a squash."),
   "lift-timeout": bool(false, "Let the steps exceed a database's timeout_ms. Needs the permission all."),
 };
 
