@@ -87,7 +87,7 @@ const statements: Members = {
     created: boolean,
     rows: integer,
     columns: listOf(object({ name: string, type: string })),
-    warnings: described(listOf(string), "What was left out, and guesses that could be wrong."),
+    warnings: described(listOf(string), "What was left out or kept as text, and the option that changes it."),
   }),
   Table: object({
     name: string,
