@@ -502,9 +502,9 @@ export interface Database extends Statements {
   transaction<T>(work: (transaction: Transaction) => Promise<T>, mode?: TransactionMode): Promise<T>;
   /**
    * Applies the SQL scripts that the database hasn't had yet, each exactly once and in a transaction of its own.
-   * The database records them, and the call rejects if `steps` contradict that history.
+   * The database records them, and the call rejects if `steps` contradict that history. One with tables from before its first step needs a `baseline`.
    * @example
-   * await db.migrate(["CREATE TABLE tags(name TEXT)", "ALTER TABLE tags ADD COLUMN color TEXT"]);
+   * await db.migrate(["CREATE TABLE tags(name TEXT)", "ALTER TABLE tags ADD COLUMN color TEXT"], { baseline: 0 });
    */
   migrate(steps: readonly MigrationStep[], options?: MigrateOptions): Promise<Migrated>;
   /**
