@@ -46,7 +46,7 @@ const plainDown = /^--\s*down$/;
 
 /** `-- Rollback: by hand`, `-- ==== DOWN ====` or `-- To undo, run:`, but not `-- Downloads`. */
 const undoComment =
-  /^\P{L}*(?:(?:to|goose|migrate|migration)[\s:]+)?(?:down(?:grade)?|roll(?:ing)?[-_ ]?back|undo|revert|reverse)(?:ing)?(?!\p{L})/u;
+  /^\P{L}*(?:(?:to|goose|migrate|migration)\P{L}+)?(?:down(?:grade)?|roll(?:ing)?[-_ ]?back|undo|revert|reverse)(?:ing|migration)?(?!\p{L})/u;
 
 const beginsStatement = beginsWith("alter", "begin", "create", "delete", "drop", "insert", "pragma", "update");
 

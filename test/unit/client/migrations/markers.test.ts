@@ -79,6 +79,8 @@ describe.each([
   "-- down_migration",
   "-- migrate down",
   "-- goose Down",
+  "-- migrate-down",
+  "-- DownMigration",
   "-- Downgrade trial users",
   "--rollback DROP TABLE a;",
   "-- 2. Roll back (by hand)",
