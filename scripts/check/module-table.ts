@@ -14,7 +14,8 @@ export interface Module {
 export const table: Readonly<Record<string, Module>> = {
   "base/protocol": { modules: [] },
   "base/names": { modules: [] },
-  base: { modules: ["base/names", "base/protocol"], packages: ["xxhash-wasm"] },
+  "base/text": { modules: [] },
+  base: { modules: ["base/names", "base/protocol", "base/text"], packages: ["xxhash-wasm"] },
   "base/schema": { modules: ["base"], packages: ["zod"] },
   "base/streams": { modules: ["base"] },
   ports: { modules: ["base"] },
@@ -75,7 +76,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["ports"],
   },
   "tabular/writing": { modules: ["sql/words"] },
-  "tabular/excel": { modules: ["base"], packages: ["fflate", "saxen"] },
+  "tabular/excel": { modules: ["base/text"], packages: ["fflate", "saxen"] },
   "tabular/reading": { modules: ["base", "sql/words", "tabular/writing", "tabular/excel"] },
   "consensus/metadata": { modules: ["base"] },
   "consensus/raft": { modules: ["base", "consensus/metadata"] },

@@ -83,7 +83,7 @@ export {
   type TableRules,
   tableActions,
 } from "./table-rules.ts";
-export { encodingOf, isBinary } from "./text-decoder.ts";
+export { encodingOf, isBinary } from "./text/mod.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { Turnover } from "./turnover.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";

@@ -1,7 +1,7 @@
 /// <reference path="./saxen.d.ts" />
 /** Parses the XML parts of an Excel file as they are unpacked, within the host's limits of memory and time. */
 import { decode, Parser } from "saxen";
-import { encodingOf } from "../../base/mod.ts";
+import { encodingOf } from "../../base/text/mod.ts";
 import type { Allowance } from "./archive.ts";
 
 const parsedBytesMax = 32_768;

@@ -1,3 +1,5 @@
+/** base/text: tells the encoding of a file, and whether it is text at all. */
+
 /** Returns the encoding of a file: UTF-8, unless its byte order mark says UTF-16. */
 export function encodingOf([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return "utf-16le";
