@@ -1,18 +1,20 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import {
-  isInnerTable,
   migrationsTable,
+  ownerFinder,
   ownTableContents,
   type PreparedText,
   type SqlConnection,
   type SqlError,
   untrustedColumn,
+  type VirtualTable,
   virtualTablesOf,
 } from "../sqlite/mod.ts";
 import { dropShadowTables } from "../vectors/mod.ts";
 import {
   eachToken,
   foldCase,
+  innerEndings,
   isOn,
   quotedName,
   quotedText,
@@ -157,6 +159,9 @@ export class DumpLoad {
       this.#added.add(name);
       return connection.runOnSchema(statement);
     }
+    const owner = this.#ownerOf(/^table (.*) may not be dropped$/s.exec(refusal.message)?.[1]);
+    // `finish` notices a lost shadow table only if the module checks its integrity, which an extension may not.
+    if (owner !== undefined && innerEndings(owner.sql) !== null) return this.#keepOnlyDefinition(owner);
     if (refusal.message.startsWith("cannot create INSTEAD OF trigger on table"))
       return done(this.#viewTriggers.push(statement));
     // Adminer puts MySQL's `DELIMITER ;;` and `DELIMITER ;` around triggers, and lists the indexes that UNIQUE constraints create.
@@ -194,12 +199,26 @@ export class DumpLoad {
     return emptied;
   }
 
+  /** Adminer creates a virtual table and then replaces its shadow tables. This lets it go on as a dump by `sqlite3` would. */
+  #keepOnlyDefinition({ name, sql }: VirtualTable): Outcome<unknown, SqlError> {
+    const dropped = untrustedColumn(this.#connection, `DROP TABLE main.${quotedName(name)}`);
+    if (!dropped.ok) return dropped;
+    this.#added.add(name);
+    const row = `'table', ${quotedText(name)}, ${quotedText(name)}, 0, ${quotedText(sql)}`;
+    return this.#connection.runOnSchema(`INSERT INTO main.sqlite_schema VALUES(${row})`);
+  }
+
   /** Whether a virtual table has already run this exact CREATE TABLE for a shadow table, which `.schema` lists anyway. */
   #isInnerDefinition(statement: string): boolean {
-    const connection = this.#connection;
-    const [name] = connection.firstColumn(`SELECT name FROM sqlite_schema WHERE sql = ${quotedText(statement)}`);
-    const tables = virtualTablesOf(connection);
-    return name !== undefined && tables.ok && tables.value.some((table) => isInnerTable(connection, table, name));
+    const [name] = this.#connection.firstColumn(`SELECT name FROM sqlite_schema WHERE sql = ${quotedText(statement)}`);
+    return this.#ownerOf(name) !== undefined;
+  }
+
+  /** Returns the virtual table that has a shadow table of this name. */
+  #ownerOf(name: string | undefined): VirtualTable | undefined {
+    if (name === undefined) return undefined;
+    const tables = virtualTablesOf(this.#connection);
+    return tables.ok ? ownerFinder(this.#connection, tables.value)(name) : undefined;
   }
 }
 

@@ -322,7 +322,7 @@ function withHistory(
   connection.restoreCounters(counters);
   if (isStopped) return { type: "stopped" };
   if (!followed.ok) return { type: "undone", result: failedReply(plainFailure(followed.error)) };
-  if (followed.value === null || endpoint !== "load" || result.failure !== null) return outcome;
+  if (followed.value === null || endpoint !== "load") return outcome;
   return { ...outcome, result: { ...result, body: withLoadWarning(result.body, followed.value) } };
 }
 

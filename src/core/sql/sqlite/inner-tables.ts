@@ -27,7 +27,7 @@ const tablelessActions: readonly number[] = [Action.select, Action.call, Action.
 const virtualTables = "SELECT name, sql FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0";
 
 /** A virtual table with the text of its CREATE statement. */
-interface VirtualTable {
+export interface VirtualTable {
   readonly name: string;
   readonly sql: string;
 }
@@ -49,11 +49,7 @@ export function refreshSearchIndexes(connection: SqlConnection): void {
 }
 
 /** Returns whether the virtual table keeps its content in a table of this name. */
-export function isInnerTable(
-  connection: Pick<SqlConnection, "isShadowName">,
-  virtual: VirtualTable,
-  name: string,
-): boolean {
+function isInnerTable(connection: Pick<SqlConnection, "isShadowName">, virtual: VirtualTable, name: string): boolean {
   const start = `${virtual.name}_`;
   if (name.slice(0, start.length).toLowerCase() !== start.toLowerCase()) return false;
   const module = moduleOf(virtual.sql);

@@ -23,7 +23,7 @@ export {
   wasmFunction,
 } from "../bindings/mod.ts";
 export * from "./api.ts";
-export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
+export { ownerFinder, type VirtualTable, virtualTablesOf } from "./inner-tables.ts";
 export type { BuiltIns, ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-state.ts";
 export { loadSqlite } from "./load.ts";
 export { migrationsTable, ownTableContents, ownTables } from "./own-tables.ts";

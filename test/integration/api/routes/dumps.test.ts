@@ -103,3 +103,45 @@ CREATE VIEW "catalog" AS SELECT title FROM books;
     expect(await db.query("SELECT line FROM log")).toEqual([{ line: "Tides" }]);
   }
 });
+
+/** Dumps a database as Adminer does: by name, with the rows of a virtual table and then its shadow tables. */
+async function adminerDump(db: Awaited<ReturnType<typeof startNode>>["db"]): Promise<string> {
+  const parts = ["-- Adminer 6.3.5 SQLite 3.46.1 dump"];
+  const schema = await db.query<{ type: string; name: string; sql: string }>(
+    "SELECT type, name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' ORDER BY tbl_name, type",
+  );
+  for (const { type, name, sql } of schema) {
+    if (type === "trigger") {
+      parts.push(`DELIMITER ;;\n${sql};;\nDELIMITER ;`);
+      continue;
+    }
+    parts.push(`DROP TABLE IF EXISTS "${name}";`, `${sql};`);
+    const columns = await db.query<{ name: string }>(`SELECT name FROM pragma_table_info('${name}')`);
+    const values = columns.map((column) => `quote("${column.name}")`);
+    const rows = await db.query<{ row: string }>(`SELECT concat_ws(',', ${values}) AS row FROM "${name}"`);
+    parts.push(...rows.map(({ row }) => `INSERT INTO "${name}" VALUES (${row});`));
+  }
+  return parts.join("\n");
+}
+
+test.each(["", ", content=notes, content_rowid=id", ", content=''"])(
+  "Adminer's dump of an FTS5 table with the options %j keeps its row IDs, and is refused if a shadow table is lost",
+  async (options) => {
+    const source = await startNode();
+    await source.db.exec(`CREATE TABLE notes(id INTEGER PRIMARY KEY, body);
+      CREATE VIRTUAL TABLE search USING fts5(body${options});
+      CREATE TRIGGER added AFTER INSERT ON notes BEGIN INSERT INTO search(rowid, body) VALUES(new.id, new.body); END;
+      INSERT INTO notes VALUES(5, 'green tea'), (9, 'black coffee')`);
+    const body = await adminerDump(source.db);
+    const { db, ask } = await startNode();
+    const matches = "SELECT rowid AS id FROM search('tea') ORDER BY rowid";
+    for (const _ of ["first", "again"]) {
+      expect(await ask("/db/load", { method: "POST", body })).toMatch(/^200 /);
+      await db.exec("INSERT INTO notes VALUES(12, 'mint tea')");
+      expect(await db.query(matches)).toEqual([{ id: 5 }, { id: 12 }]);
+    }
+    for (const partial of ["DROP TABLE search_data", body.slice(0, body.indexOf('DROP TABLE IF EXISTS "search_idx"'))])
+      expect(await ask("/db/load", { method: "POST", body: partial })).toMatch(/^400 .*virtual table search: /);
+    expect(await db.query(matches)).toEqual([{ id: 5 }, { id: 12 }]);
+  },
+);
