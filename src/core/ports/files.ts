@@ -110,20 +110,19 @@ export function unlessDiskFull<T>(act: () => T, full: (reason: string) => T): T 
 }
 
 const chunkBytes = 16 * 1024;
+const notText = "is binary, or UTF-16 without a byte order mark: save text as UTF-8, and certificates and keys as PEM";
 
 /** Reads a user's file or pipe, in UTF-8 or by its byte order mark. Returns null if it is missing. Throws FileError, also if it is no such text. */
 export function readText(files: Pick<Files, "exists" | "open" | "readPipe">, path: string): string | null {
   if (!files.exists(path)) return null;
   const bytes = files.readPipe?.(path) ?? readBytes(files, path);
   const encoding = encodingOf(bytes);
-  let text: string;
+  if (new TextDecoder(encoding).decode(bytes).includes("\0")) throw new FileError("EILSEQ", `${path} ${notText}`);
   try {
-    text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
     throw new FileError("EILSEQ", `${path} is not valid ${encoding.toUpperCase()}: save it as UTF-8`);
   }
-  if (!text.includes("\0")) return text;
-  throw new FileError("EILSEQ", `${path} has zero bytes, as UTF-16 without a byte order mark does: save it as UTF-8`);
 }
 
 /** Like `readText`, for a file that a program has written, and whose parser deals with damage. Invalid bytes become U+FFFD. */

@@ -28,8 +28,9 @@ test.each([
 
 test.each([
   ["Windows-1252", Buffer.from('{"password": "für"}', "latin1"), "/text is not valid UTF-8: save it as UTF-8"],
-  ["UTF-16LE without a BOM", Buffer.from("{}", "utf16le"), "/text has zero bytes, as UTF-16 without"],
-  ["UTF-16BE without a BOM", Buffer.from("{}", "utf16le").swap16(), "/text has zero bytes, as UTF-16 without"],
+  ["DER", Buffer.from("308201820342000486", "hex"), "certificates and keys as PEM"],
+  ["UTF-16LE without a BOM", Buffer.from("{}", "utf16le"), "/text is binary, or UTF-16 without"],
+  ["UTF-16BE without a BOM", Buffer.from("{}", "utf16le").swap16(), "/text is binary, or UTF-16 without"],
 ])("readText refuses a file in %s, and readLenientText leaves it to the caller's parser", (_, bytes, message) => {
   const disk = new FaultyFiles();
   disk.put("/text", bytes);
