@@ -43,7 +43,6 @@ async function importFile(session: Session, argument: string): Promise<void> {
   });
   const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters, keyParameter(session.client.slots.take())].join("&")}`;
   const { status, line, text } = await upload(session, needed(file, "a file to import"), path, false);
-  if (status === 404) throw new CommandError("this node is too old to import files");
   if (status === 400) throw new CommandError(`${file}: ${text.trim().replace("its encoding", "$& with --encoding")}`);
   if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
   const { created, rows, columns, warnings }: ImportResult = JSON.parse(text);
