@@ -9,8 +9,9 @@ import { digitsOf, isObject, type Json } from "./verbatim-json.ts";
 /** Spares almost all statements from being split into tokens. */
 const mayReadRowId = (sql: string): boolean => sql.toLowerCase().includes("last_insert_rowid");
 
-const warningOf = (call: string): string =>
-  `Warning: ${call} starts at 0 here. In a named database, put it between BEGIN and COMMIT with the write that it refers to.`;
+const changesRefusal =
+  "changes() and total_changes() start at 0 in each request to a named database, so this write was not run. " +
+  "Put it between BEGIN and COMMIT with the write that it refers to";
 
 function withFallback(statement: string, rowId: string): string {
   const tokens = tokensOf(statement);
@@ -29,21 +30,16 @@ export class CarriedRowId {
   /** Null after an insert with `RETURNING`, whose result has no row ID. */
   #rowId: string | null = "0";
 
-  /** Returns the texts of a request as they are to be sent. Definitions of triggers and defaults stay as they are. */
+  /** Returns the texts of a request as they are to be sent. Definitions of triggers and defaults stay as they are. Throws if that can't work. */
   carryInto(texts: readonly string[]): readonly string[] {
+    const firstWrite = codeOf(texts.flatMap(statementsOf).find(changesRows) ?? "");
+    if (/\b(?:total_)?changes \( \)/.test(firstWrite)) throw new Error(changesRefusal);
     const rowId = this.#rowId;
     if (rowId === null || rowId === "0") return texts;
     const carried = (statement: string): string =>
       changesRows(statement) ? withFallback(statement, rowId) : statement;
     // A statement may end with a comment.
     return texts.map((text) => (mayReadRowId(text) ? statementsOf(text).map(carried).join("\n;") : text));
-  }
-
-  /** Returns a warning if the request's first write reads a number of changes, which can't be carried over, or null. */
-  warningFor(texts: readonly string[]): string | null {
-    const code = codeOf(texts.flatMap(statementsOf).find(changesRows) ?? "");
-    if (code.includes("total_changes ( )")) return warningOf("total_changes()");
-    return code.includes(" changes ( )") ? warningOf("changes()") : null;
   }
 
   noteResult(result: Json, text: string): void {

@@ -248,8 +248,6 @@ export class Script {
     if (database === null || database === protocolTexts.defaultDatabase) return ask(texts);
     const carried = this.#rowIds.get(database) ?? new CarriedRowId();
     this.#rowIds.set(database, carried);
-    const warning = carried.warningFor(texts);
-    if (warning !== null) this.#session.note(warning);
     const results = await ask(carried.carryInto(texts));
     for (const [at, result] of results.entries()) carried.noteResult(result, texts[at] ?? "");
     return results;

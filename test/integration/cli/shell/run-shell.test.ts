@@ -558,17 +558,20 @@ test("a script in a named database stores the last_insert_rowid() of its earlier
     "SELECT group_concat(parent) FROM child",
   ];
   expect(await run(["-d", "seeded", ...script])).toMatchObject({
+    code: 0,
     out: "last_insert_rowid()\n7,9007199254740993,-3,20\n",
-    error: expect.not.stringContaining("Warning"),
   });
-  const { error } = await run([
-    "-d",
-    "seeded",
-    "UPDATE parent SET a = changes()",
-    `${parent("30")} RETURNING 1`,
-    child,
-  ]);
-  expect(error).toMatch(/Warning: changes.*last_insert_rowid\(\) has no row/s);
+  const { error } = await run(["-d", "seeded", `${parent("30")} RETURNING 1`, child]);
+  expect(error).toMatch(/last_insert_rowid\(\) has no row/);
+});
+
+test.each(["changes", "total_changes"])("a script in a named database stores no 0 for %s()", async (name) => {
+  await (await db.databases.create(name)).exec("CREATE TABLE log(count); INSERT INTO log VALUES(-1), (-2)");
+  const writes = ["UPDATE log SET count = 0", `INSERT INTO log VALUES(${name}())`];
+  const refused = { code: 1, error: expect.stringContaining("between BEGIN and COMMIT") };
+  expect(await run(["-d", name, ...writes])).toMatchObject(refused);
+  const whole = await run(["-d", name, "BEGIN", ...writes, "COMMIT", "SELECT group_concat(count) FROM log"]);
+  expect(whole).toMatchObject({ code: 0, out: "0,0,2\n" });
 });
 
 test("ATTACH in the shell lasts for one transaction, and the shell explains this when it is used outside one", async () => {
