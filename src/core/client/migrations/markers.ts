@@ -197,7 +197,8 @@ function undoRefusal({ text, comments }: Script, markers: Markers, used: readonl
   let unsettledEnd = Infinity;
   if (first && has(markers, "down")) unsettledEnd = has(markers, "up") ? first.start : 0;
   const doubtful = comments.find(
-    (comment) => !comment.isInStatement && comment.sqlStart < unsettledEnd && undoComment.test(comment.lowerCase),
+    ({ isInStatement, sqlStart, lowerCase }) =>
+      !isInStatement && sqlStart < unsettledEnd && lowerCase.split("\n").some((line) => undoComment.test(line)),
   );
   return doubtful && `${quote(text, doubtful)}, so the SQL after it may undo the step: ${markerCure}`;
 }

@@ -1,7 +1,7 @@
 /** The table within the lines of a file: its heads and its rows. */
 import { type Field, InvalidFileError, type Line, nothingBelow, type Sheet, textIn, type Work } from "./lines.ts";
 import { type Footer, type TableEnd, tableEnd } from "./table-end.ts";
-import { extentOf, isComment, isValue, nearMax, roleOf, tableStart } from "./table-start.ts";
+import { extentOf, isComment, isValue, kindOf, nearMax, roleOf, tableStart } from "./table-start.ts";
 import { Occurrences } from "./warnings.ts";
 
 const isFilled = (field: Field): boolean => textIn(field).trim() !== "";
@@ -91,13 +91,22 @@ export function* sheetOf(
       throw new InvalidFileError(
         `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, put values that contain it in quotes, or skip the lines above the table.`,
       );
-    if (fields.length >= widthMin) return line;
-    if (line.lacksEnd === true)
+    const cut = line.lacksEnd === true ? cutOf(fields) : null;
+    if (cut !== null)
       throw new InvalidFileError(
-        `Line ${number} has ${fields.length} of ${first.length} values and no line break, so the file seems to be cut off. If it is complete, add a line break.`,
+        `Line ${number} has ${cut} and no line break, so the file seems to be cut off. If it is complete, add a line break.`,
       );
-    widthMin = fields.length;
+    widthMin = Math.min(widthMin, fields.length);
     return line;
+  }
+
+  /** Returns what shows that a line is incomplete, or null if nothing does. */
+  function cutOf(fields: readonly Field[]): string | null {
+    if (fields.length < widthMin) return `${fields.length} of ${first.length} values`;
+    const text = textIn(fields.at(-1));
+    const isPartOfDate =
+      kindOf(firstRow[fields.length - 1]) === "date" && /^\d[\d./-]*$/.test(text) && kindOf(text) !== "date";
+    return isPartOfDate ? `the incomplete date “${text.slice(0, 40)}”` : null;
   }
 
   const heads: string[] = [];

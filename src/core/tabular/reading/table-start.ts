@@ -120,9 +120,12 @@ function endsPreamble(sample: readonly Line<string>[], start: number, at: number
   const isHead = roleOf(line, rows) === "header";
   const above = textsOf(sample, start, at - start).filter((texts) => !isLabeled(texts));
   if (above.length === 0) return isHead || isApart;
-  // A table is not the preamble of another, but a few lines with two values each are a list of facts.
+  // A table is not the preamble of another, but a few lines with two values of various kinds are a list of facts.
   const isEven = above.length > 1 && above.every((texts) => extentOf(texts) === extentOf(first));
-  if (mayBeHead && isEven && (filledIn(first) > 2 || above.length > nearMax)) return false;
+  const kinds = new Set(above.slice(1).map((texts) => kindOf(texts[1])));
+  const isList =
+    filledIn(first) <= 2 && above.length <= nearMax && (above.length < 3 || kinds.size > 1 || kinds.has(null));
+  if (mayBeHead && isEven && !isList) return false;
 
   const places = valuePlaces(rows);
   const isNarrower = above.every((texts) => extentOf(texts) < width || filledIn(texts) === 1);

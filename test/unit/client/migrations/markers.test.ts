@@ -137,6 +137,10 @@ test.each([
   expect(upSection(file).refusal).toContain(reason);
 });
 
+test("a word for undoing also counts in a later line of a block comment", () => {
+  expect(upSection("CREATE TABLE a(x);\n/*\n * Step 2\n * Rollback\n */\nDROP TABLE a;").refusal).toContain("line 2");
+});
+
 test("a placeholder is refused only where Flyway would substitute it, and not in a comment", () => {
   const sql = `/* \${a}\n*/ SELECT '$' || '{b}'; -- \${c}\n`;
   expect(upSection(sql, true)).toEqual({ sql });

@@ -80,6 +80,7 @@ describe("the start of a table", () => {
     ["a,b\nx,y\nv,w\n\nz,u\nq,5\n", "The table may begin in line 1 or in line 5", { skip: 0 }, "x v z q"],
     ["a,b\nx,y,z\nu,v,w\n", "Line 2 has 3 values for 2 columns", { skip: 1, hasHead: false }, "x u"],
     ["Account,12345\n\na,b\nx,1\ny,2\n", "The table may begin in line 1 or in line 3", { skip: 2 }, "x y"],
+    ["a,b\nx,1\ny,3\n\nd,e,f\nz,1,2\nw,1,2\n", "Line 5 has 3 values for 2 columns", { skip: 4 }, "z w"],
     ["a,b,c\nx,1,2\ny,3,4\n\nd,e,f,g\nz,1,2,3\nw,1,2,3\n", "Line 5 has 4 values for 3 columns", { skip: 4 }, "z w"],
   ])("in %j is left to the user", (file, message, choices, rows) => {
     expect(() => importedFile(file)).toThrow(message);
@@ -88,6 +89,12 @@ describe("the start of a table", () => {
 });
 
 describe("the last row", () => {
+  test("is refused if it ends within a date, and has no line break", () => {
+    const start = "name,day\na,2024-01-05\nb,2024-01-06\nc,";
+    expect(() => importedFile(`${start}2024-0`)).toThrow("Line 4 has the incomplete date “2024-0”");
+    for (const end of ["2024-0\n", "2024-01-07", "unknown", ""]) expect(firsts(start + end)).toBe("a b c");
+  });
+
   test.each([
     ["a,b\nx,0.1\ny,0.2\nTotal,0.3\n", "Total 0.3"],
     ["a,b,c\nx,5,-1\ny,7,1\n\nGrand total:,12,0", "Grand total: 12 0"],
