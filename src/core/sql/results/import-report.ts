@@ -24,3 +24,12 @@ export function finalReport(json: string, { results = [] }: ChangeCounts): strin
     skipped > 0 ? { ...report, rows: report.rows - skipped, warnings: [...report.warnings, warning] } : report;
   return JSON.stringify(final, null, json.includes("\n") ? 4 : 0);
 }
+
+/** Like `finalReport`, for the writer. A guest can send any text with any request, so one that is no report is stored as it came. */
+export function storedReport(json: string, response: Uint8Array): string {
+  try {
+    return finalReport(json, JSON.parse(new TextDecoder().decode(response)));
+  } catch {
+    return json;
+  }
+}
