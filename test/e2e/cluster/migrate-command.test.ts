@@ -41,7 +41,7 @@ test("quolite migrate lists failures, resumes, and lifts a timeout through a fol
   await db.databases.create("c-ada");
   await (await db.databases.create("c-bob")).exec("CREATE TABLE b(y)");
 
-  expect(migrate("node", "app", "-prefix c-")).toMatchObject({
+  expect(migrate("node", "app", "-prefix c- -baseline 0")).toMatchObject({
     status: 1,
     stdout: "1 migrated to version 2, 1 failed\n",
     stderr: expect.stringMatching(/1 remaining\n.*c-bob: 20250202_more\/migration.sql:1: table b already exists\n$/s),

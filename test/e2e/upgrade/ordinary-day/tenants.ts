@@ -58,7 +58,7 @@ async function migrate(site: Site): Promise<void> {
   const dir = join(site.dir, "migrations");
   mkdirSync(dir, { recursive: true });
   for (const [nth, sql] of steps.entries()) writeFileSync(join(dir, `${nth + 1}_step.sql`), sql);
-  await site.command("migrate", "-url", await site.proxy.listen("serial"), "-all", "-baseline", "0", dir);
+  await site.command("migrate", "-url", await site.proxy.listen("serial"), "-all", "-baseline", "1", dir);
 }
 
 /** Makes the daily pass overdue, so that it runs exactly once. A clean shutdown would empty the log, whose growth is being counted. */
