@@ -133,9 +133,14 @@ export class GroupEngine {
     const { dbTimeoutMs } = options;
     const due = (): StopReason | null =>
       dbTimeoutMs > 0 && clock.monotonicMs() - beganMs >= dbTimeoutMs ? "timeout" : null;
+    const counters = this.connection.counters();
     const outcome = this.writer.runner.runWrite(endpoint, parsed.value, options, "alone", { stopReason: due });
-    this.storage.appendPending(term(1), noReplies);
-    if (outcome.type !== "done") throw new Error(`a request by itself is ${outcome.type}`);
+    if (outcome.type === "done") this.storage.appendPending(term(1), noReplies);
+    else if (outcome.type === "undone" && endpoint === "load") {
+      this.connection.resetState();
+      this.storage.discardPending();
+      this.writer.close(counters);
+    } else throw new Error(`a request by itself is ${outcome.type}`);
     const { result } = outcome;
     return result.type === "json" ? new TextDecoder().decode(result.body) : JSON.stringify(result);
   }
