@@ -131,7 +131,8 @@ export class ColumnTally {
     // A last apostrophe shows that the first one is a quote.
     else if (text.includes("'") && !text.endsWith("'") && unguarded(text, this.#separator) !== text)
       this.guarded.add(line, text);
-    const [point, comma] = [writtenNumber(text, "."), writtenNumber(text, ",")];
+    const point = writtenNumber(text, ".");
+    const comma = writtenNumber(text, ",");
     // Of two readings, the integer is counted, since `twoWays` stands for the fraction.
     const number = comma === null || point?.sql.includes(".") === false ? point : comma;
     if (number === null) {

@@ -120,7 +120,8 @@ export class DateTally {
     // Countries that write dates with points put the day first.
     const known = chosen ?? fitting ?? settled ?? (this.#ambiguous.example.includes(".") ? "dmy" : null);
     const order = known ?? "dmy";
-    const [choose, keep] = ["Set the option dates to dmy, mdy or keep.", "or set the option dates to keep."];
+    const choose = "Set the option dates to dmy, mdy or keep.";
+    const keep = "or set the option dates to keep.";
     const doubts: readonly (readonly [applies: boolean, values: Occurrences, reason: string])[] = [
       [true, this.#misfits[order], `“{}” is not a date in the order ${order}. Correct it, ${keep}`],
       [true, this.#disputedYears, `the century of “{}” is unknown. Write the years with four digits, ${keep}`],

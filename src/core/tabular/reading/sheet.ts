@@ -55,7 +55,9 @@ export function* sheetOf(
   // A space after each separator of the head is not part of the values either.
   const isSpaced = first.length > 1 && first.slice(1).every((text) => text.startsWith(" "));
   const names = first.map((text) => text.trim());
-  let [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
+  let skipped = new Occurrences();
+  let skippedText = "";
+  let empty = new Occurrences();
   let end: TableEnd | undefined;
 
   function leaveOut(line: Line): null {
@@ -125,7 +127,9 @@ export function* sheetOf(
       ...(end?.remarks ?? []),
     ],
     *rows() {
-      [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
+      skipped = new Occurrences();
+      skippedText = "";
+      empty = new Occurrences();
       const last: Line[] = [];
       for (const line of lines(isSpaced)) {
         if (isRow(line)) last.push(line);

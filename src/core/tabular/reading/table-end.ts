@@ -79,7 +79,8 @@ export function* tableEnd(
   const notes = notesStart(texts, firstRow);
   // A total is either the first of the notes, or the row above them.
   const at = totalName.test(nameOf(texts[notes])) ? notes : notes - 1;
-  const [line, candidate] = [last[at], texts[at]];
+  const line = last[at];
+  const candidate = texts[at];
   const isNamed = totalName.test(nameOf(candidate));
   const isBare =
     candidate?.fields[0] === "" && firstRow[0] !== "" && isValue(nameOf(candidate)) && !candidate.fields.some(isWord);
