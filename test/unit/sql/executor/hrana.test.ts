@@ -339,7 +339,8 @@ test("a Hrana stream keeps PRAGMA settings and change counters like a dedicated 
       lone.writer.restoreCounters({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
       let baton: string | null = null;
       for (const sql of statements) {
-        const answer = JSON.parse(run(served, { baton, requests: [execute(sql)] }));
+        const text: string = run(served, { baton, requests: [execute(sql)] });
+        const answer = JSON.parse(text);
         baton = answer.baton;
         const [{ response, error }] = answer.results;
         const seen = response?.result.rows.map((row: { value?: unknown }[]) => row.map(({ value }) => String(value)));
