@@ -52,7 +52,7 @@ export const table: Readonly<Record<string, Module>> = {
   "sql/extensions": {
     modules: ["base", "ports", "sql/sqlite", "sql/vectors"],
     types: ["config"],
-    packages: ["@noble/hashes", "msgpackr", "re2js"],
+    packages: ["@noble/hashes", "@scure/base", "msgpackr", "re2js"],
   },
   "sql/words": { modules: ["base/names"] },
   "sql/vectors": { modules: ["base", "sql/words", "sql/sqlite"] },

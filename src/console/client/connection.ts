@@ -170,10 +170,10 @@ export async function sendWithRetries<T>(path: string, request: Request = {}): P
   }
 }
 
-export const slots: KeySlots = new KeySlots(
-  () => Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(16).padStart(8, "0")).join(""),
-  { nowMs: Date.now, monotonicMs: () => performance.now() },
-);
+export const slots: KeySlots = new KeySlots(() => crypto.getRandomValues(new Uint8Array(16)).toHex(), {
+  nowMs: Date.now,
+  monotonicMs: () => performance.now(),
+});
 
 /** Sends statements with an idempotency key, and repeats them while nodes are away. Throws NoResponse if their outcome stays unknown. */
 export async function sendStatements<T>(path: string, statements: readonly string[], stop?: AbortSignal): Promise<T> {

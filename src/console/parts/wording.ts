@@ -33,7 +33,7 @@ const formats = {
 
 /** Returns the format that a BLOB's first bytes show, or "BLOB". */
 export function formatOf({ blob }: BlobValue): string {
-  const start = atob(blob.slice(0, 24));
+  const start = String.fromCharCode(...Uint8Array.fromBase64(blob.slice(0, 24)));
   return Object.entries(formats).find(([, pattern]) => pattern.test(start))?.[0] ?? "BLOB";
 }
 

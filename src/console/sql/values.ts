@@ -1,9 +1,7 @@
 /** Values of SQLite as the console edits them. */
 import { affinityOf, type BlobValue, isNumber, type Value } from "../../core/tabular/writing/mod.ts";
 
-export const blobOf = (bytes: Uint8Array): BlobValue => ({
-  blob: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")),
-});
+export const blobOf = (bytes: Uint8Array): BlobValue => ({ blob: bytes.toBase64() });
 
 export const isSame = (a: Value | undefined, b: Value | undefined): boolean =>
   a === b || (typeof a === "object" && JSON.stringify(a) === JSON.stringify(b));

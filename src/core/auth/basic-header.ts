@@ -17,14 +17,14 @@ const plain = /^bearer ([^:]+:.*)$/i;
 export function readBasicHeader(header: string | null): BasicCredentials | null {
   if (header === null || header.length > headerLengthMax) return null;
   const encoded = base64.exec(header)?.[1];
-  const text = encoded === undefined ? plain.exec(header)?.[1] : atob(encoded);
+  const text = encoded === undefined ? plain.exec(header)?.[1] : String.fromCharCode(...Uint8Array.fromBase64(encoded));
   const colon = text?.indexOf(":") ?? -1;
   return text === undefined || colon < 0 ? null : { username: text.slice(0, colon), password: text.slice(colon + 1) };
 }
 
 /** Returns the header's value for a name and a password. */
 export const basicHeader = (username: string, password: string): string =>
-  `Basic ${btoa(byteText(`${username}:${password}`))}`;
+  `Basic ${new TextEncoder().encode(`${username}:${password}`).toBase64()}`;
 
 /** Encodes a string as UTF-8, with one character of the result per byte. */
 export const byteText = (text: string): string =>

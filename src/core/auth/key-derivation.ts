@@ -1,7 +1,7 @@
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
-import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
-import { done, failed, hexOf, type Outcome } from "../base/mod.ts";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { done, failed, type Outcome } from "../base/mod.ts";
 
 /** The secrets that follow from one cluster key. None of them reveals the key or another secret. */
 export interface DerivedKey {
@@ -29,7 +29,7 @@ export function parseClusterKeys(text: string): Outcome<KeyList> {
   const malformed = words.findIndex((word) => !/^qlk_[0-9a-f]{64}$/.test(word));
   if (malformed >= 0) return failed(`key ${malformed + 1} is malformed: ${expected}`);
   if (words.length > keysMax) return failed(`expected at most ${keysMax} keys, found ${words.length}`);
-  const [first, ...others] = [...new Set(words)].map((word) => derive(hexToBytes(word.slice("qlk_".length))));
+  const [first, ...others] = [...new Set(words)].map((word) => derive(Uint8Array.fromHex(word.slice("qlk_".length))));
   return first === undefined ? failed(`found no key: ${expected}`) : done([first, ...others]);
 }
 
@@ -38,9 +38,9 @@ function derive(key: Uint8Array): DerivedKey {
   const expand = (label: string, bytes: number): Uint8Array =>
     hkdf(sha256, key, undefined, utf8ToBytes(`quolite ${label}`), bytes);
   return {
-    fingerprint: hexOf(expand("fingerprint", 4)),
-    adminSecret: `qla_${hexOf(expand("admin secret", 32))}`,
-    nodeSecret: `qln_${hexOf(expand("node secret", 32))}`,
+    fingerprint: expand("fingerprint", 4).toHex(),
+    adminSecret: `qla_${expand("admin secret", 32).toHex()}`,
+    nodeSecret: `qln_${expand("node secret", 32).toHex()}`,
     sealingKey: expand("sealing key", 32),
     authoritySeeds: { nodes: expand("nodes authority", 32), https: expand("https authority", 32) },
   };

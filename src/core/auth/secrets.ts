@@ -1,6 +1,5 @@
 /** The secrets that quolite makes itself: `qlt_` for a token, `qla_` for the administrator and `qln_` for a node. */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
 import { readBasicHeader } from "./basic-header.ts";
 import { webTokenOf } from "./web-tokens.ts";
 
@@ -21,7 +20,7 @@ export function secretOf(header: string | null): GivenSecret | null {
 }
 
 /** A secret has at least 128 random bits, so a fast hash without salt protects it, and the time of a lookup by that hash reveals nothing. */
-export const hashOfSecret = (secret: string): string => bytesToHex(sha256(encoder.encode(secret)));
+export const hashOfSecret = (secret: string): string => sha256(encoder.encode(secret)).toHex();
 
 /** Returns the hash under which the token for another issuer's subject is stored. No secret has the same one. */
 export const hashOfSubject = (subject: string): string => hashOfSecret(`subject ${JSON.stringify(subject)}`);

@@ -1,8 +1,8 @@
 import type { JWK } from "jose";
-import { done, failed, isJsonObject, type JsonObject, type Outcome, parseJson } from "../base/mod.ts";
+import { done, equalBytes, failed, isJsonObject, type JsonObject, type Outcome, parseJson } from "../base/mod.ts";
 import { type ReadFiles, readNamedFile } from "../config/mod.ts";
 import type { Clock } from "../ports/mod.ts";
-import { byteText, textOfBytes } from "./basic-header.ts";
+import { byteText } from "./basic-header.ts";
 import { type Claims, readClaims, restrictsDatabases } from "./token-claims.ts";
 
 /** Why a token is refused. `tokenErrors` explains each cause. */
@@ -16,8 +16,8 @@ export const skewSeconds = 60;
 const tokensMax = 1024;
 
 /** The DER prefix of every Ed25519 public key. The 32 bytes of the key follow. */
-const keyHead = "\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
-const keyBytes = keyHead.length + 32;
+const keyHead = Uint8Array.fromHex("302a300506032b6570032100");
+const keyBytes = 32;
 const pemKey = /-----BEGIN PUBLIC KEY-----([\sa-z0-9+/=]+)-----END PUBLIC KEY-----/gi;
 
 /** The contents of the `-auth-jwt-key` file. */
@@ -31,19 +31,24 @@ export function readTokenKeys(files: ReadFiles, path: string): Outcome<TokenKeys
   const text = readNamedFile(files, path);
   if (!text.ok) return text;
   const found = text.value.includes("-----BEGIN")
-    ? [...text.value.matchAll(pemKey)].map(([, base64 = ""]) => decodeBase64(base64) ?? "")
-    : [keyHead + (decodeBase64Url(text.value) ?? "")];
-  const keys = found.filter((key) => key.length === keyBytes && key.startsWith(keyHead)).map(toJwk);
+    ? [...text.value.matchAll(pemKey)].map(([, base64 = ""]) => keyInDer(decodeBase64(base64)))
+    : [decodeBase64(text.value)];
+  const keys = found.filter((key) => key.length === keyBytes).map(toJwk);
   if (keys.length === 0)
     return failed(`${path}: expected an Ed25519 public key in PEM format. Create one with openssl pkey -pubout`);
   const warning = `${path}: only ${keys.length} of ${found.length} public keys are Ed25519 keys, and the others are ignored`;
   return done({ keys, warnings: keys.length < found.length ? [warning] : [] });
 }
 
-function toJwk(der: string): JWK {
-  const x = btoa(der.slice(keyHead.length)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-  return { kty: "OKP", crv: "Ed25519", x };
-}
+/** Returns no bytes for another kind of key. */
+const keyInDer = (der: Uint8Array): Uint8Array =>
+  equalBytes(der.subarray(0, keyHead.length), keyHead) ? der.subarray(keyHead.length) : new Uint8Array();
+
+const toJwk = (key: Uint8Array): JWK => ({
+  kty: "OKP",
+  crv: "Ed25519",
+  x: key.toBase64({ alphabet: "base64url", omitPadding: true }),
+});
 
 /** Returns the token in an `Authorization` header, or null if there is none. */
 export const webTokenOf = (header: string | null): string | null =>
@@ -116,18 +121,15 @@ export const headerOf = (token: string): JsonObject | null => decodePart(token, 
 export const payloadOf = (token: string): JsonObject | null => decodePart(token, 1);
 
 function decodePart(token: string, index: number): JsonObject | null {
-  const bytes = decodeBase64Url(token.split(".")[index] ?? "");
-  const json = parseJson(bytes === null ? "" : textOfBytes(bytes));
+  const json = parseJson(new TextDecoder().decode(decodeBase64(token.split(".")[index] ?? "")));
   return json.ok && isJsonObject(json.value) ? json.value : null;
 }
 
-const decodeBase64Url = (text: string): string | null => decodeBase64(text.replaceAll("-", "+").replaceAll("_", "/"));
-
-/** Returns one character per byte, or null for invalid base64. */
-function decodeBase64(text: string): string | null {
+/** Decodes the standard or the URL-safe alphabet. Returns no bytes for invalid text. */
+function decodeBase64(text: string): Uint8Array {
   try {
-    return atob(text);
+    return Uint8Array.fromBase64(text.replaceAll("-", "+").replaceAll("_", "/"));
   } catch {
-    return null;
+    return new Uint8Array();
   }
 }

@@ -1,5 +1,3 @@
-import { hexOf } from "./bytes.ts";
-
 const packed = (name: string): string => `the file is ${name}. Unpack it, and send what it holds, plain or with gzip`;
 const companion = (name: string): string =>
   `the file is SQLite's ${name}, not the database. Send a copy of the database, made with the .backup command of sqlite3`;
@@ -26,6 +24,6 @@ export function foreignFileError(head: Uint8Array): string | null {
   const start = head.subarray(0, markEndBytes);
   if (/^--\S+\r\nContent-Disposition: form-data/i.test(new TextDecoder().decode(start)))
     return "the body is a form (multipart/form-data). Send the file itself: curl --data-binary @FILE, not -F";
-  const hex = hexOf(start);
+  const hex = start.toHex();
   return formats.find(([mark]) => mark.test(hex))?.[1] ?? null;
 }

@@ -1,5 +1,5 @@
 import { keyReader } from "../auth/mod.ts";
-import { done, failed, hexOf, type Outcome } from "../base/mod.ts";
+import { done, failed, type Outcome } from "../base/mod.ts";
 import { bool, exposedKeyError, flagsText, parseFlags } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 
@@ -37,7 +37,7 @@ async function outputOf(ports: RuntimePorts, args: readonly string[]): Promise<O
   if (args.length === 0) {
     const key = new Uint8Array(32);
     ports.entropy.fill(key);
-    return asSecret(ports, `qlk_${hexOf(key)}`);
+    return asSecret(ports, `qlk_${key.toHex()}`);
   }
   const { values, rest } = parsed.value;
   if (values.admin === values.ca || rest.length > 1)

@@ -1,4 +1,3 @@
-import { hexOf } from "../base/mod.ts";
 import { replaceTokens } from "../sql/words/mod.ts";
 import { type EncodedStatement, type HranaValue, invalidArgument } from "./calls/mod.ts";
 
@@ -37,6 +36,6 @@ function literalOf(value: HranaValue): string {
       return `(unistr(${quoted.replaceAll("\\", "\\\\").replaceAll("\0", "\\0000")}))`;
     }
     case "blob":
-      return `(x'${hexOf(Uint8Array.fromBase64(value.base64))}')`;
+      return `(x'${Uint8Array.fromBase64(value.base64).toHex()}')`;
   }
 }

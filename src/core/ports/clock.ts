@@ -1,5 +1,3 @@
-import { hexOf } from "../base/mod.ts";
-
 /** `nowMs` is Unix time and may jump. `monotonicMs` never decreases and has fractions of a millisecond. */
 export interface Clock {
   nowMs(): number;
@@ -79,7 +77,7 @@ function randomBytes(entropy: Entropy, count: number): Uint8Array {
   return bytes;
 }
 
-export const randomHex = (entropy: Entropy, bytes: number): string => hexOf(randomBytes(entropy, bytes));
+export const randomHex = (entropy: Entropy, bytes: number): string => randomBytes(entropy, bytes).toHex();
 
 /** Returns an unsigned integer of so many random bytes, 6 at most. */
 export const randomInteger = (entropy: Entropy, bytes: number): number =>

@@ -14,7 +14,7 @@ export const acceptsGzip = (header: string | undefined): boolean =>
 
 /** Returns the bytes of a file: as they are stored, or else unpacked. */
 export async function contentOf({ base64, isGzip }: BuiltFile, mayBeGzip: boolean): Promise<ArrayBuffer> {
-  const { buffer } = Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+  const { buffer } = Uint8Array.fromBase64(base64);
   if (mayBeGzip || !isGzip) return buffer;
   return new Response(new Blob([buffer]).stream().pipeThrough(new DecompressionStream("gzip"))).arrayBuffer();
 }

@@ -71,7 +71,8 @@ export class Credentials {
 /** Returns the Unix time at which a JSON Web Token expires, or NaN. */
 function expiryMsOf(auth: string): number {
   try {
-    return 1_000 * JSON.parse(atob((auth.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"))).exp;
+    const payload = Uint8Array.fromBase64((auth.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"));
+    return 1_000 * JSON.parse(new TextDecoder().decode(payload)).exp;
   } catch {
     return Number.NaN;
   }

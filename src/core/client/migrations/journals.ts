@@ -1,5 +1,4 @@
 /** Reads the tables in which other migration tools record their work, and finds the steps that their entries stand for. */
-import { hexOf } from "../../base/mod.ts";
 import { foldCase } from "../../sql/words/mod.ts";
 import type { KnownStep } from "./known-steps.ts";
 import { type MigrationTarget, readRows } from "./target.ts";
@@ -153,7 +152,7 @@ function keyOf(name: string): FileKey {
 
 /** Pages without HTTPS lack Web Crypto, and get an empty text. */
 const hashOf = async (text: string): Promise<string> =>
-  hexOf(new Uint8Array(await crypto.subtle?.digest("SHA-256", new TextEncoder().encode(text))));
+  new Uint8Array(await crypto.subtle?.digest("SHA-256", new TextEncoder().encode(text))).toHex();
 
 /** A checkout may have changed the line ends. */
 const hashesOf = (sql: string): Promise<string[]> =>

@@ -105,7 +105,7 @@ function readTls(
     const [encoded, path] = [fields[`${name}_pem`], fields[`${name}_file`] || env(variable)];
     if (encoded === "") return path === "" ? done(null) : readNamedFile(ports.files, path);
     try {
-      return done(atob(encoded));
+      return done(new TextDecoder().decode(Uint8Array.fromBase64(encoded)));
     } catch {
       return failed(`"${name}_pem" is not base64`);
     }

@@ -45,7 +45,7 @@ export const isRecord = (value: unknown): value is Readonly<Record<string, unkno
 
 /** Parses a base64-encoded record. Throws if it is invalid, since another application may be using the key. */
 export function parseRecord(encoded: string): LeaderRecord {
-  const bytes = Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
+  const bytes = Uint8Array.fromBase64(encoded);
   const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
   if (!isRecord(value) || typeof value.addr !== "string" || value.addr === "")
     throw new Error("the key has no leader's address");
@@ -54,4 +54,4 @@ export function parseRecord(encoded: string): LeaderRecord {
 }
 
 /** Encodes a string as base64 of its UTF-8. */
-export const toBase64 = (text: string): string => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+export const toBase64 = (text: string): string => new TextEncoder().encode(text).toBase64();

@@ -24,7 +24,7 @@ function der(tag: number, ...parts: readonly Uint8Array[]): Bytes {
   return joinBytes([Uint8Array.of(tag, ...size), body]);
 }
 
-const hex = (digits: string): Bytes => Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+const hex = (digits: string): Bytes => Uint8Array.fromHex(digits);
 const utf8 = (text: string): Bytes => new TextEncoder().encode(text);
 const sequence = (...parts: readonly Uint8Array[]): Bytes => der(tags.sequence, ...parts);
 const oid = (digits: string): Bytes => der(tags.oid, hex(digits));
@@ -62,7 +62,7 @@ const nameOf = ({ name }: Subject): Bytes =>
   sequence(der(tags.set, sequence(oids.commonName, der(tags.utf8, utf8(name)))));
 
 function pem(label: string, bytes: Uint8Array): string {
-  const lines = btoa(String.fromCharCode(...bytes)).replace(/.{1,64}/g, "$&\n");
+  const lines = bytes.toBase64().replace(/.{1,64}/g, "$&\n");
   return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
 }
 

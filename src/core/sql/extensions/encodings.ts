@@ -1,3 +1,5 @@
+import { base32 as strictBase32 } from "@scure/base";
+
 /** A binary-to-text encoding. */
 interface Encoding {
   encode(bytes: Uint8Array): string;
@@ -5,42 +7,36 @@ interface Encoding {
   decode(text: string): Uint8Array | null;
 }
 
-const decoder = new TextDecoder();
 const encoder = new TextEncoder();
-const noLetter = 0xff;
 
-/** Returns the bits of `values`, which have `fromBits` each, in groups of `toBits`. Zeros fill the last group. */
-function regroup(values: Uint8Array, fromBits: number, toBits: number): Uint8Array {
-  const groups = new Uint8Array(Math.ceil((values.length * fromBits) / toBits));
-  const mask = (1 << toBits) - 1;
-  let [rest, restBits, at] = [0, 0, 0];
-  for (let from = 0; from < values.length; from++) {
-    rest = ((rest << fromBits) | (values[from] ?? 0)) & 0xffff;
-    for (restBits += fromBits; restBits >= toBits; restBits -= toBits)
-      groups[at++] = (rest >> (restBits - toBits)) & mask;
+function nullIfThrown(decode: () => Uint8Array): Uint8Array | null {
+  try {
+    return decode();
+  } catch {
+    return null;
   }
-  if (restBits > 0) groups[at] = (rest << (toBits - restBits)) & mask;
-  return groups;
 }
 
-/** Returns an encoding in which a letter stands for `bits` bits. `=` fills the last group of letters. */
-function ofBits(letters: string, bits: number, groupLetters: number): Encoding {
-  const codes = encoder.encode(letters);
-  const valuesByCode = new Uint8Array(256).map((_, code) => (codes.includes(code) ? codes.indexOf(code) : noLetter));
-  const padded = (text: string): string => text.padEnd(Math.ceil(text.length / groupLetters) * groupLetters, "=");
-  return {
-    encode: (bytes) => padded(decoder.decode(regroup(bytes, 8, bits).map((value) => codes[value] ?? 0))),
-    decode(text) {
-      const [unpadded = ""] = text.split("=", 1);
-      const values = encoder.encode(unpadded);
-      for (let at = 0; at < values.length; at++) values[at] = valuesByCode[values[at] ?? 0] ?? noLetter;
-      const length = Math.floor((values.length * bits) / 8);
-      // The letters and the padding are as many as the bytes demand.
-      const isWhole = Math.ceil((length * 8) / bits) === values.length && text === padded(unpadded);
-      return isWhole && !values.includes(noLetter) ? regroup(values, bits, 8).subarray(0, length) : null;
-    },
-  };
-}
+const hex: Encoding = {
+  encode: (bytes) => bytes.toHex(),
+  decode: (text) => nullIfThrown(() => Uint8Array.fromHex(text)),
+};
+
+/** Requires the padding, and allows no white space. */
+const base64: Encoding = {
+  encode: (bytes) => bytes.toBase64(),
+  decode: (text) => (text.length % 4 !== 0 || /\s/.test(text) ? null : nullIfThrown(() => Uint8Array.fromBase64(text))),
+};
+
+/** The library refuses a last letter whose spare bits are set, so the padding is decoded as zeros and then cut off. */
+const base32: Encoding = {
+  encode: strictBase32.encode,
+  decode(text) {
+    const letters = text.replace(/(?:=|={3,4}|={6})$/, "");
+    const length = Math.floor((letters.length * 5) / 8);
+    return nullIfThrown(() => strictBase32.decode(letters.padEnd(text.length, "A")).subarray(0, length));
+  },
+};
 
 /** Ascii85 without `<~` and `~>`: five letters for four bytes, and `z` for four zeros. */
 const base85: Encoding = {
@@ -104,14 +100,11 @@ const url: Encoding = {
   },
 };
 
-const upper = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-const hex = ofBits("0123456789abcdef", 4, 2);
-
 const encodings = new Map<string, Encoding>([
-  ["base32", ofBits(`${upper}234567`, 5, 8)],
-  ["base64", ofBits(`${upper}${upper.toLowerCase()}0123456789+/`, 6, 4)],
+  ["base32", base32],
+  ["base64", base64],
   ["base85", base85],
-  ["hex", { ...hex, decode: (text) => hex.decode(text.toLowerCase()) }],
+  ["hex", hex],
   ["url", url],
 ]);
 

@@ -1,4 +1,3 @@
-import { hexOf } from "../../base/mod.ts";
 import { type FunctionContext, type SqlArgument, type SqlFunction, StorageClass } from "../sqlite/mod.ts";
 import { define, textAt } from "./define.ts";
 
@@ -15,7 +14,7 @@ const written = (hex: string): string =>
 /** Returns the 32 hex digits of a UUID in text or bytes, or null. */
 function digitsOf(values: readonly SqlArgument[]): string | null {
   const [value] = values;
-  if (value?.type === StorageClass.blob) return value.bytes.length === uuidBytes ? hexOf(value.bytes) : null;
+  if (value?.type === StorageClass.blob) return value.bytes.length === uuidBytes ? value.bytes.toHex() : null;
   const text = textAt(values, 0);
   const [, braced, named, bare = ""] = forms.exec(text) ?? [];
   const inner = braced ?? named ?? bare;
@@ -27,7 +26,7 @@ function newUuid(context: FunctionContext, version: 4 | 7, start: string): strin
   const bytes = context.randomBytes(uuidBytes);
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | (version << 4);
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
-  return written(start + hexOf(bytes).slice(start.length));
+  return written(start + bytes.toHex().slice(start.length));
 }
 
 const timed = (context: FunctionContext, unixMs: number): string =>
@@ -52,6 +51,6 @@ export const uuidFunctions: readonly SqlFunction[] = [
   }),
   ...define("uuid_blob", [1], (values) => {
     const digits = digitsOf(values);
-    return digits === null ? null : Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+    return digits === null ? null : Uint8Array.fromHex(digits);
   }),
 ];

@@ -2,7 +2,7 @@
 
 import { joinBytes, present } from "../../base/mod.ts";
 import { textLengthWasm } from "./text-length-wasm.ts";
-import { decodeWasm, isSameFunction, type RawFunction, readFunction, WasmModule } from "./wasm-module.ts";
+import { isSameFunction, type RawFunction, readFunction, WasmModule } from "./wasm-module.ts";
 
 /** The code of `lengthFunc` in SQLite's build, as base64. */
 const original =
@@ -14,9 +14,9 @@ const loopStartBytes = 2;
 /** Returns SQLite's functions with the loop of `text-length.wat`, or unchanged if the build has another `lengthFunc`. */
 export function withFastLength(functions: readonly RawFunction[]): readonly RawFunction[] {
   const fast = readFunction(
-    present(new WasmModule(decodeWasm(textLengthWasm)).functions()[0], "the module has a function"),
+    present(new WasmModule(Uint8Array.fromBase64(textLengthWasm)).functions()[0], "the module has a function"),
   );
-  const slow = readFunction({ type: fast.type, bytes: decodeWasm(original) });
+  const slow = readFunction({ type: fast.type, bytes: Uint8Array.fromBase64(original) });
   const loop = present(
     slow.landmarks.find((one) => one.type === "loop"),
     "lengthFunc has a loop",

@@ -6,7 +6,7 @@
 
 import { present } from "../../base/mod.ts";
 import { libcWasm } from "./libc-wasm.ts";
-import { decodeWasm, isSameFunction, type RawFunction, WasmModule } from "./wasm-module.ts";
+import { isSameFunction, type RawFunction, WasmModule } from "./wasm-module.ts";
 
 /** The code of musl's routines in SQLite's build, as base64, in the order of their replacements in `libc.wat`. */
 const originals = {
@@ -19,9 +19,9 @@ const originals = {
 
 /** Returns SQLite's functions with the routines of `libc.wat`, or unchanged if the build has another libc. */
 export function withFastLibc(functions: readonly RawFunction[]): readonly RawFunction[] {
-  const codes = Object.values(originals).map(decodeWasm);
+  const codes = Object.values(originals).map((code) => Uint8Array.fromBase64(code));
   const patched = [...functions];
-  for (const [at, routine] of new WasmModule(decodeWasm(libcWasm)).functions().entries()) {
+  for (const [at, routine] of new WasmModule(Uint8Array.fromBase64(libcWasm)).functions().entries()) {
     const original = { type: routine.type, bytes: present(codes[at], "each routine has an original") };
     const index = functions.findIndex((one) => isSameFunction(one, original));
     if (index === -1) return functions;

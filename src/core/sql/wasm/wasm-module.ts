@@ -46,9 +46,6 @@ export interface FunctionBody extends RawFunction {
   readonly callees: readonly number[];
 }
 
-export const decodeWasm = (base64: string): Uint8Array =>
-  Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-
 const isEqual = (one: Uint8Array | readonly number[], other: ArrayLike<number>): boolean =>
   one.length === other.length && one.every((byte, at) => byte === other[at]);
 

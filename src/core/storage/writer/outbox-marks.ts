@@ -50,8 +50,7 @@ interface Row {
  * These keys are longer than the hashes of idempotency keys, so that no client can construct an equal one. They sort after nearly all of
  * them, because a new idempotency key removes expired ones only among its next neighbors.
  */
-const keyOf = (hash: string): Uint8Array =>
-  Uint8Array.from(`ffffffff${hash}`.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+const keyOf = (hash: string): Uint8Array => Uint8Array.fromHex(`ffffffff${hash}`);
 
 /** Runs a batch unless it overlaps the mark of its file, and answers with the mark. `runWrites` returns an `OutboxRun` as JSON. */
 export function runOutboxBatch(

@@ -1,5 +1,5 @@
 /** Reads JSON objects, one on each line or in an array. */
-import { bytesOf, hexOf } from "../writing/mod.ts";
+import { textOf } from "../writing/mod.ts";
 import { textLines } from "./decoding.ts";
 import { MemberScanner } from "./json-members.ts";
 import { columnsMax, type Field, InvalidFileError, type Sheet, type TypedField } from "./lines.ts";
@@ -18,7 +18,7 @@ function fieldOf(text: string, isLossless: boolean): TypedField {
   if (text.startsWith('"')) return { type: "TEXT", text: JSON.parse(text) };
   if (text === "true" || text === "false") return { type: "INTEGER", text: text === "true" ? "1" : "0" };
   const blob = isLossless ? /^\{"blob":"([^"]*)"\}$/.exec(text)?.[1] : undefined;
-  if (blob !== undefined) return { type: "BLOB", text: `x'${hexOf(bytesOf({ blob }))}'` };
+  if (blob !== undefined) return { type: "BLOB", text: textOf({ blob }) };
   return { type: /^[[{]/.test(text) ? "TEXT" : typeOfNumber(text), text };
 }
 

@@ -15,7 +15,6 @@ export {
   type BlobValue,
   bytesOf,
   cutBytes,
-  hexOf,
   isBlob,
   isNumber,
   parseExact,

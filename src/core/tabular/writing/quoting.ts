@@ -1,6 +1,6 @@
 /** Names and values as SQL text. */
 import { quotedName } from "../../sql/words/mod.ts";
-import { hexOf, textOf, type Value } from "./values.ts";
+import { textOf, type Value } from "./values.ts";
 
 /** Keywords that SQLite refuses or misreads as bare names. */
 const reserved = new Set(
@@ -30,7 +30,7 @@ export function literal(value: Value): string {
   if (typeof value !== "string") return textOf(value).replace("Infinity", "9e999");
   if (!/['\0]/.test(value)) return `'${value}'`;
   // SQLite ends a statement at a NUL.
-  if (value.includes("\0")) return `CAST(x'${hexOf(new TextEncoder().encode(value))}' AS TEXT)`;
+  if (value.includes("\0")) return `CAST(x'${new TextEncoder().encode(value).toHex()}' AS TEXT)`;
   // On V8, `replaceAll` takes five times as long for a text that is full of quotes.
   return `'${value.split("'").join("''")}'`;
 }

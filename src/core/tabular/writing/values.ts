@@ -40,26 +40,7 @@ export function parseExact<T>(json: string): T {
   );
 }
 
-export function bytesOf({ blob }: BlobValue): Uint8Array<ArrayBuffer> {
-  const letters = atob(blob);
-  const bytes = new Uint8Array(letters.length);
-  for (let at = 0; at < bytes.length; at++) bytes[at] = letters.charCodeAt(at);
-  return bytes;
-}
-
-const hexDigits = "0123456789abcdef";
-const decoder = new TextDecoder();
-
-/** Builds no string for each byte, which would take seconds for the longest values of an import. */
-export function hexOf(bytes: Uint8Array): string {
-  const digits = new Uint8Array(2 * bytes.length);
-  for (let at = 0; at < bytes.length; at++) {
-    const byte = bytes[at] ?? 0;
-    digits[2 * at] = hexDigits.charCodeAt(byte >> 4);
-    digits[2 * at + 1] = hexDigits.charCodeAt(byte & 15);
-  }
-  return decoder.decode(digits);
-}
+export const bytesOf = ({ blob }: BlobValue): Uint8Array<ArrayBuffer> => Uint8Array.fromBase64(blob);
 
 /** Returns a value as plain text: NULL is empty, and a BLOB is `x'00ff'`. */
 export function textOf(value: Value): string {
@@ -67,7 +48,7 @@ export function textOf(value: Value): string {
   if (typeof value !== "object") return String(value);
   if ("integer" in value) return value.integer;
   if ("real" in value) return String(value.real).replace(/^-?\d+$/, "$&.0");
-  return "text" in value ? value.text : `x'${hexOf(bytesOf(value))}'`;
+  return "text" in value ? value.text : `x'${bytesOf(value).toHex()}'`;
 }
 
 type Affinity = "INTEGER" | "TEXT" | "BLOB" | "REAL" | "NUMERIC";

@@ -2,13 +2,7 @@
 import { expect, test } from "vitest";
 import { libcWasm } from "../../../../src/core/sql/wasm/libc-wasm.ts";
 import { withSqliteChecks } from "../../../../src/core/sql/wasm/mod.ts";
-import {
-  decodeWasm,
-  type FunctionBody,
-  Kind,
-  readFunction,
-  WasmModule,
-} from "../../../../src/core/sql/wasm/wasm-module.ts";
+import { type FunctionBody, Kind, readFunction, WasmModule } from "../../../../src/core/sql/wasm/wasm-module.ts";
 import { database, rows, startSqlite, wasmBytes } from "../sqlite/sqlite-fixture.ts";
 
 const original = new WasmModule(wasmBytes);
@@ -42,5 +36,5 @@ test("the patched build has the three libc routines and the loop of length()", (
   const int64 = 0x7e;
   const hasInt64 = ({ bytes, code }: FunctionBody) => bytes.subarray(0, code).includes(int64);
   const replaced = functions.filter((body, at) => !hasInt64(body) && hasInt64(patched[at] ?? body));
-  expect(replaced).toHaveLength(new WasmModule(decodeWasm(libcWasm)).functions().length + 1);
+  expect(replaced).toHaveLength(new WasmModule(Uint8Array.fromBase64(libcWasm)).functions().length + 1);
 });

@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from "vitest";
-import { hexOf } from "../../../../src/core/base/mod.ts";
 import { decodeErrors, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
@@ -91,7 +90,7 @@ test("a named database's timeout applies to each queued write, and the rest of a
 test("a SQL error can't imitate the marker for a queued write that never started, which would make it run twice", () => {
   engine.in(
     "a",
-    `CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT RAISE(FAIL, CAST(x'${hexOf(encode(notBegun))}' AS TEXT)); END`,
+    `CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT RAISE(FAIL, CAST(x'${encode(notBegun).toHex()}' AS TEXT)); END`,
   );
   const request = engine.request({ sql: [], options: { database: "a" } });
   const [result] = engine.runRequests([
