@@ -24,6 +24,5 @@ export function parseLabel(head: Uint8Array): Label | null {
   const [, recipientsId, lines = ""] = labelPattern.exec(new TextDecoder().decode(head)) ?? [];
   if (recipientsId === undefined) return null;
   const base64 = lines.replaceAll("\n", "");
-  const text = atob(base64.length % 4 === 1 ? base64.slice(0, -1) : base64);
-  return { recipientsId, bytes: Uint8Array.from(text, (char) => char.charCodeAt(0)) };
+  return { recipientsId, bytes: Uint8Array.fromBase64(base64.length % 4 === 1 ? base64.slice(0, -1) : base64) };
 }

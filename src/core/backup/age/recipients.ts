@@ -1,4 +1,4 @@
-import { done, hexOf, type Outcome } from "../../base/mod.ts";
+import { done, type Outcome } from "../../base/mod.ts";
 import { parseKeys, publicKey } from "./key-lines.ts";
 import { labelType } from "./label.ts";
 
@@ -18,7 +18,7 @@ export class Recipients {
     const keys = parseKeys(text, publicKey, (key) => new Encrypter().addRecipient(key));
     if (!keys.ok) return keys;
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(keys.value.toSorted().join()));
-    return done(new Recipients(hexOf(new Uint8Array(hash, 0, 8)), keys.value));
+    return done(new Recipients(new Uint8Array(hash, 0, 8).toHex(), keys.value));
   }
 
   /** Advice for the log, or null. Any one key decrypts a file, so it is only as safe as the weakest. */

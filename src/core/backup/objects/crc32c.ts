@@ -20,6 +20,6 @@ export class Crc32c {
 
   /** The checksum of all bytes so far: big-endian, in base64. */
   get text(): string {
-    return btoa(String.fromCharCode(...[24, 16, 8, 0].map((shift) => (~this.#state >>> shift) & 0xff)));
+    return Uint8Array.from([24, 16, 8, 0], (shift) => ~this.#state >>> shift).toBase64();
   }
 }

@@ -208,6 +208,6 @@ const mayBeAboutChecksums = (error: unknown): boolean =>
 async function withChecksum(call: S3Call, body: Part["bytes"], isWanted: boolean): Promise<S3Call> {
   if (!isWanted) return { ...call, body };
   const digest = await crypto.subtle.digest("SHA-256", body);
-  const checksum = btoa(String.fromCharCode(...new Uint8Array(digest)));
+  const checksum = new Uint8Array(digest).toBase64();
   return { ...call, body, digest, headers: { ...call.headers, [checksumHeader]: checksum } };
 }

@@ -56,13 +56,13 @@ async function isHashOf(hashed: string, name: string): Promise<boolean> {
   if (bytes === null || bytes.length === 0) return false;
   const key = await crypto.subtle.importKey("raw", bytes, { name: "HMAC", hash: "SHA-1" }, false, ["sign"]);
   const signature = await crypto.subtle.sign("HMAC", key, new TextEncoder().encode(name));
-  return btoa(String.fromCharCode(...new Uint8Array(signature))) === hash;
+  return new Uint8Array(signature).toBase64() === hash;
 }
 
 /** Returns null if the text is not base64. */
 function bytesOf(base64: string): Uint8Array<ArrayBuffer> | null {
   try {
-    return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+    return Uint8Array.fromBase64(base64);
   } catch {
     return null;
   }
