@@ -1,3 +1,7 @@
+/**
+ * S3 over the ports' HTTP client. AWS's SDK was tried in its place: it adds 476 kB, and loses the support for compatible stores that reject
+ * checksums, change slashes or write malformed XML, the check for conditional writes, and the recovery from a lost response to an upload.
+ */
 import { messageOf } from "../../base/mod.ts";
 import { type ClientTls, LinkHistory } from "../../ports/mod.ts";
 import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
