@@ -1,4 +1,4 @@
-import { hexOf } from "../../base/mod.ts";
+import { AwsV4Signer } from "aws4fetch";
 
 /** Keys of an AWS user or role. */
 export interface AwsKeys {
@@ -25,13 +25,11 @@ interface UnsignedRequest {
 export const awsHost = (service: "s3" | "sts", region: string): string =>
   `${service}.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
 
-const encoder = new TextEncoder();
-
 /** Percent-encodes everything but letters, digits and `-._~`. */
 export const encodeText = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** Returns the query string in the canonical order that signatures require. */
+/** Returns a query string, sorted by name. */
 export const queryOf = (query: UnsignedRequest["query"]): string =>
   Object.entries(query)
     .map(([name, value]) => `${encodeText(name)}=${encodeText(value)}`)
@@ -45,33 +43,22 @@ export async function signAws(
   region: string,
   timeMs: number,
 ): Promise<Readonly<Record<string, string>>> {
-  const time = new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, "");
-  const date = time.slice(0, 8);
-  const digest = hex(known ?? (await crypto.subtle.digest("SHA-256", body ?? new Uint8Array(0))));
-  const signed: Readonly<Record<string, string>> = {
-    ...headers,
-    host,
-    "x-amz-content-sha256": digest,
-    "x-amz-date": time,
-    ...(sessionToken === null ? {} : { "x-amz-security-token": sessionToken }),
-  };
-  const names = Object.keys(signed).sort();
-  const lines = names.map((name) => `${name}:${(signed[name] ?? "").trim().replace(/ +/g, " ")}\n`).join("");
-  const canonical = [method, path, queryOf(query), lines, names.join(";"), digest].join("\n");
-  const scope = `${date}/${region}/s3/aws4_request`;
-  const text = `AWS4-HMAC-SHA256\n${time}\n${scope}\n${hex(await crypto.subtle.digest("SHA-256", encoder.encode(canonical)))}`;
-  let key = await hmac(encoder.encode(`AWS4${secretAccessKey}`), date);
-  for (const part of [region, "s3", "aws4_request", text]) key = await hmac(key, part);
-  const credential = `Credential=${accessKeyId}/${scope}`;
-  return {
-    ...signed,
-    authorization: `AWS4-HMAC-SHA256 ${credential}, SignedHeaders=${names.join(";")}, Signature=${hex(key)}`,
-  };
+  const digest = new Uint8Array(known ?? (await crypto.subtle.digest("SHA-256", body ?? new Uint8Array(0))));
+  // `Headers` would quote the token in its own error.
+  if (/[\r\n]/.test(sessionToken?.trim() ?? ""))
+    throw new Error("the AWS session token must be one line, but has a line break");
+  const signed = await new AwsV4Signer({
+    accessKeyId,
+    secretAccessKey,
+    sessionToken: sessionToken ?? "",
+    method,
+    url: `http://${host}${path}?${queryOf(query)}`,
+    headers: { ...headers, "x-amz-content-sha256": digest.toHex() },
+    service: "s3",
+    region,
+    datetime: new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, ""),
+    allHeaders: true,
+  }).sign();
+  // `URL` normalizes the host, and the header must be the one that was signed.
+  return { ...Object.fromEntries(signed.headers), host: signed.url.host };
 }
-
-async function hmac(key: Uint8Array<ArrayBuffer> | ArrayBuffer, text: string): Promise<ArrayBuffer> {
-  const imported = await crypto.subtle.importKey("raw", key, { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
-  return crypto.subtle.sign("HMAC", imported, encoder.encode(text));
-}
-
-const hex = (bytes: ArrayBuffer): string => hexOf(new Uint8Array(bytes));

@@ -1,3 +1,4 @@
+import type { JWTPayload } from "jose";
 import { done, failed, messageOf, type Outcome, parseJson } from "../../base/mod.ts";
 import { queryOf } from "./aws-signature.ts";
 import { busyError, exchange, StoreRefusal, type StoreRequest, withRetries } from "./exchange.ts";
@@ -101,18 +102,8 @@ const membersOf = (value: unknown): ReadonlyMap<string, unknown> =>
   new Map(value instanceof Object ? Object.entries(value) : []);
 
 /** Returns a JSON Web Token, signed with RS256. */
-async function signedToken(claims: object, privateKey: string): Promise<string> {
-  const encode = (value: object): string => base64Url(new TextEncoder().encode(JSON.stringify(value)));
-  const text = `${encode({ alg: "RS256", typ: "JWT" })}.${encode(claims)}`;
-  const bytes = Uint8Array.from(atob(privateKey.replace(/-----[^-]+-----|\s/g, "")), (char) => char.charCodeAt(0));
-  const algorithm = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
-  const key = await crypto.subtle.importKey("pkcs8", bytes, algorithm, false, ["sign"]);
-  const signature = await crypto.subtle.sign(algorithm.name, key, new TextEncoder().encode(text));
-  return `${text}.${base64Url(new Uint8Array(signature))}`;
+async function signedToken(claims: JWTPayload, privateKey: string): Promise<string> {
+  const [{ SignJWT }, { importPKCS8 }] = await Promise.all([import("jose/jwt/sign"), import("jose/key/import")]);
+  const key = await importPKCS8(privateKey.trim(), "RS256");
+  return new SignJWT(claims).setProtectedHeader({ alg: "RS256", typ: "JWT" }).sign(key);
 }
-
-const base64Url = (bytes: Uint8Array): string =>
-  btoa(String.fromCharCode(...bytes))
-    .replaceAll("+", "-")
-    .replaceAll("/", "_")
-    .replaceAll("=", "");

@@ -4,10 +4,9 @@
  * don't escape a message or an owner's name. The parser therefore sees only the elements that the caller needs, and everything else as
  * text, so that a flaw elsewhere does no harm.
  */
+import { decodeXML } from "entities/decode";
 import { Parser } from "saxen";
 
-const entities: Readonly<Record<string, string>> = { lt: "<", gt: ">", quot: '"', apos: "'", amp: "&" };
-const codePointMax = 0x10ffff;
 /** The elements of a listing. Its root, which stores name differently, is included because its end shows that the listing is complete. */
 const listingNames = [
   String.raw`(?:\w+:)?List(?:Bucket|Objects)\w*`,
@@ -54,7 +53,7 @@ function readXml(xml: string, names: readonly string[], itemName?: string): XmlC
       if (name === itemName) item = new Map();
       text = "";
     })
-    .on("text", (escaped) => append(unescaped(escaped)))
+    .on("text", (escaped) => append(decodeXML(escaped)))
     .on("cdata", append)
     .on("closeTag", (name, _decode, isSelfClosing) => {
       const content = text;
@@ -81,11 +80,3 @@ export function readListing(xml: string, place: string): Omit<XmlContent, "fault
   if (fault !== null) throw new Error(`the list of ${place} is cut off or malformed: ${fault}`);
   return listing;
 }
-
-/** Replaces entities, because saxen would cut code points to 16 bits. */
-const unescaped = (text: string): string =>
-  text.replace(/&(?:#(\d+)|#x([\da-f]+)|(\w+));/gi, (whole, decimal, hex, name) => {
-    if (name !== undefined) return entities[name] ?? whole;
-    const codePoint = decimal === undefined ? Number.parseInt(hex, 16) : Number(decimal);
-    return codePoint <= codePointMax ? String.fromCodePoint(codePoint) : whole;
-  });

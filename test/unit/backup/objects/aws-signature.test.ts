@@ -24,3 +24,11 @@ test.each([
   const scope = "20260105/us-east-1/s3/aws4_request";
   expect(authorization).toBe(`AWS4-HMAC-SHA256 Credential=AK/${scope}, SignedHeaders=${names}, Signature=${signature}`);
 });
+
+test("a session token with a line break is refused without being quoted", async () => {
+  const request = { method: "GET", host: "h", path: "/", query: {}, headers: {}, body: null };
+  const keys = { accessKeyId: "AK", secretAccessKey: "SK", sessionToken: "ti\nger" };
+  await expect(signAws(request, keys, "us-east-1", 0)).rejects.toThrow(
+    /^the AWS session token must be one line[^\n]*$/,
+  );
+});
