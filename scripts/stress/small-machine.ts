@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { generateIdentity, identityToRecipient } from "age-encryption";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { countBytes, execute, queryNumber } from "../../test/support/http-calls.ts";
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
@@ -36,7 +36,7 @@ const tempDir = mkdtempSync(join(tmpdir(), "quolite-small-"));
 const [replica, plan, identity] = [`file://${tempDir}/replica`, join(tempDir, "backup.json"), join(tempDir, "key.txt")];
 
 async function encryptionFlags(): Promise<string[]> {
-  const [key, recipients] = [await generateIdentity(), join(tempDir, "recipients.txt")];
+  const [key, recipients] = [await generateX25519Identity(), join(tempDir, "recipients.txt")];
   writeFileSync(identity, key);
   writeFileSync(recipients, await identityToRecipient(key));
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "5s", sub: { dir: tempDir, name: "db.age" } }));

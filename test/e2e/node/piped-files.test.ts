@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { renameSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateHybridIdentity, generateIdentity, identityToRecipient } from "age-encryption";
+import { generateHybridIdentity, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { drainPipe } from "../../../src/runtime/shared/pipes.ts";
 import { post, workspace } from "../../support/node-fixture.ts";
@@ -27,7 +27,7 @@ describe.each(runtimesFor("bun"))("files from pipes on %s", (runtime) => {
 
   test("backups are encrypted and verified with keys that are read from pipes", async () => {
     const tempDir = workspace();
-    const [identity, other] = [await generateIdentity(), await generateHybridIdentity()];
+    const [identity, other] = [await generateX25519Identity(), await generateHybridIdentity()];
     const recipients = `${await identityToRecipient(identity)}\n${await identityToRecipient(other)}`;
     const plan = JSON.stringify({ type: "file", interval: "100ms", sub: { dir: tempDir, name: "db.age" } });
     const flags = ["-backup-recipients", "/dev/fd/11", "-auto-backup", "/dev/stdin"];

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, uti
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { generateIdentity, identityToRecipient } from "age-encryption";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { rowsOf } from "../../support/embedded-fleet.ts";
@@ -20,7 +20,7 @@ async function backedUp(isEncrypted = false) {
   onTestFinished(() => rmSync(root, { recursive: true }));
   const path = (name: string): string => join(root, name);
   const url = pathToFileURL(path("backup")).href;
-  const secret = await generateIdentity();
+  const secret = await generateX25519Identity();
   writeFileSync(path("identity"), secret);
   writeFileSync(path("recipients"), await identityToRecipient(secret));
   const lines: string[] = [];

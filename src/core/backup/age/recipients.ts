@@ -1,3 +1,4 @@
+import type { Recipient } from "age-encryption";
 import { done, type Outcome } from "../../base/mod.ts";
 import { parseKeys, publicKey } from "./key-lines.ts";
 import { labelType } from "./label.ts";
@@ -33,9 +34,18 @@ export class Recipients {
     label: Uint8Array = new Uint8Array(0),
   ): Promise<ReadableStream<Uint8Array>> {
     const { Encrypter, Stanza } = await import("age-encryption");
+    const parser = new Encrypter();
+    for (const key of this.keys) parser.addRecipient(key);
+    // The library takes a recipient with an unknown stanza, like the label, for post-quantum, and refuses it beside a classic key. So the
+    // label and all keys are one recipient. Only this private member offers the library's recipients for the keys.
+    const parsed: readonly Recipient[] = Reflect.get(parser, "recipients");
     const encrypter = new Encrypter();
-    encrypter.addRecipient({ wrapFileKey: () => [new Stanza([labelType, this.id], label)] });
-    for (const key of this.keys) encrypter.addRecipient(key);
+    encrypter.addRecipient({
+      wrapFileKey: async (fileKey) => {
+        const stanzas = await Array.fromAsync(parsed, (recipient) => recipient.wrapFileKey(fileKey));
+        return [new Stanza([labelType, this.id], label), ...stanzas.flat()];
+      },
+    });
     return encrypter.encrypt(body);
   }
 }
