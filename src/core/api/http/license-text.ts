@@ -72,8 +72,10 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @sqlite.org/sqlite-wasm                     Apache-2.0
 age-encryption                              BSD-3-Clause  Copyright 2023 The age Authors
 asn1                                        MIT           Copyright (c) 2011 Mark Cavage,
+aws4fetch                                   MIT           Copyright 2018 Michael Hart
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
+entities                                    BSD-2-Clause  Copyright (c) Felix Böhm
 fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
 hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
 jose                                        MIT           Copyright (c) 2018 Filip Skokan
