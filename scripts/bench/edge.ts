@@ -49,7 +49,7 @@ const writes = [
 const sizeText = (bytes: number): string => (bytes < 1e6 ? `${short(bytes / 1e3)} kB` : `${short(bytes / 1e6)} MB`);
 
 /** Returns a contestant's column. */
-async function measure(cluster: ClusterProcess, link: SlowLink, flags: readonly string[]): Promise<readonly string[]> {
+async function measure(cluster: ClusterProcess, link: SlowLink): Promise<readonly string[]> {
   const hub = cluster.node(1);
   const device = cluster.node(2);
   const hubAddress = await link.addressOf(hub.ports.raft, "outside");
@@ -74,7 +74,7 @@ async function measure(cluster: ClusterProcess, link: SlowLink, flags: readonly 
     return `not in ${stallMs / 1000} s`;
   };
 
-  const joining = ["-raft-adv-addr", deviceAddress, "-raft-non-voter", "-join", hubAddress, ...flags];
+  const joining = ["-raft-adv-addr", deviceAddress, "-raft-non-voter", "-join", hubAddress];
   const column = [await transfer(() => device.launch(joining), stockOf(1))];
   await pause(5_000);
   link.bytes = 0;
@@ -84,12 +84,12 @@ async function measure(cluster: ClusterProcess, link: SlowLink, flags: readonly 
   return column;
 }
 
-async function run({ runtime, binary, flags }: Contestant): Promise<readonly string[]> {
+async function run({ runtime, binary }: Contestant): Promise<readonly string[]> {
   const tempDir = mkdtempSync(join(tmpdir(), "quolite-edge-"));
   const cluster = await ClusterProcess.create({ runtimes: [runtime, runtime], binary, tempDir });
   const link = new SlowLink();
   try {
-    return await measure(cluster, link, flags?.(tempDir) ?? []);
+    return await measure(cluster, link);
   } finally {
     link.close();
     await cluster.end();
@@ -100,8 +100,7 @@ async function run({ runtime, binary, flags }: Contestant): Promise<readonly str
 const runtime = runtimeNamed(values.runtime);
 if (runtime === "compiled") compileIfOld();
 const contestants: readonly Contestant[] = [
-  { name: "outbound-only", runtime, flags: () => ["-raft-outbound-only"] },
-  { name: "ordinary replica", runtime },
+  { name: "quolite", runtime },
   ...(["baseline", "rqlite"] as const).flatMap((name): Contestant[] =>
     values[name] === undefined ? [] : [{ name, runtime: "compiled", binary: resolve(values[name]) }],
   ),

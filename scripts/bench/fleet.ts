@@ -1,7 +1,6 @@
 /**
  * Measures a leader's CPU time and memory with a fleet of read replicas, of which a fifth are away and a tenth have 1 Mbit/s.
- * `npm run bench -- fleet [--replicas 50 --seconds 30 --runtime compiled --ordinary]`
- * The replicas are outbound-only, unless `--ordinary` is given.
+ * `npm run bench -- fleet [--replicas 50 --seconds 30 --runtime compiled]`
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +20,6 @@ const { values } = parseArgs({
     replicas: { type: "string", default: "50" },
     seconds: { type: "string", default: "30" },
     runtime: { type: "string", default: "compiled" },
-    ordinary: { type: "boolean", default: false },
   },
 });
 const count = Number(values.replicas);
@@ -80,9 +78,7 @@ try {
     links.push(link);
     newestLink = link;
     const replica = await cluster.add(runtime, ["-raft-non-voter", "-join", hubAddress]);
-    await replica.start(
-      values.ordinary ? ["-raft-adv-addr", await link.addressOf(replica.ports.raft, "site")] : ["-raft-outbound-only"],
-    );
+    await replica.start(["-raft-adv-addr", await link.addressOf(replica.ports.raft, "site")]);
     await awaitCopies([replica]);
     if (nth < count / 5) {
       link.goOffline();

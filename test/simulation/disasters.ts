@@ -188,7 +188,7 @@ export class Disasters {
     // An empty node that was listed by an interrupted recovery is no survivor.
     const survivors = rng.shuffled([...held.keys()]).filter((_, at) => at === 0 || rng.chance(survivorChance));
     this.#members = this.#members.filter((machine) => survivors.includes(machine) || keepsList || rng.chance(0.3));
-    const list = this.#members.map(({ name, node }) => ({ id: name, address: node.listenAddress }));
+    const list = this.#members.map(({ name, node }) => ({ id: name, address: node.raftAddress }));
     for (const machine of held.keys()) if (!survivors.includes(machine)) held.delete(machine);
     for (const machine of this.#members) {
       const { node } = machine;

@@ -29,8 +29,6 @@ const joinMsMax = 10_000;
 /** Probability that the operator moves a node instead of replacing it. Clusters of two voters are rare, and a case of their own. */
 const moveChance = 0.3;
 const moveOfTwoChance = 0.9;
-/** Probability that a read replica is outbound-only. */
-const natChance = 0.5;
 /** Probability that a voter misses a move after the faults, because its engine pauses for `missMs`. */
 const missChance = 0.3;
 const missMs = 10_000;
@@ -54,8 +52,6 @@ export class Operator {
   readonly #voters: Set<Machine>;
   /** Nodes that are not in the cluster at the moment. */
   readonly #outside = new Set<Machine>();
-  /** Read replicas that only dial out. They never get a vote, and no node can join through them. */
-  readonly #behindNat: ReadonlySet<Machine>;
   #isOver = false;
   #busy = 0;
 
@@ -77,8 +73,6 @@ export class Operator {
     this.#diskRng = sim.rng("disks");
     this.#moveRng = sim.rng("moves");
     this.#voters = new Set(machines.slice(0, topology.voters));
-    const natRng = sim.rng("outbound-only replicas");
-    this.#behindNat = new Set(machines.slice(topology.voters).filter(() => natRng.chance(natChance)));
   }
 
   /** Starts all nodes for the first time. */
@@ -155,13 +149,11 @@ export class Operator {
 
   /** `needsVoter`: a read replica can't help. */
   #joinFlags(machine: Machine, machines: readonly Machine[], needsVoter = false): readonly string[] {
-    const members = machines.filter((other) => !this.#behindNat.has(other));
-    const through = members.filter((other) => other !== machine && (this.#rng.chance(0.7) || needsVoter));
-    const addresses = (through.length > 0 ? through : members.filter((other) => other !== machine)).map(
+    const through = machines.filter((other) => other !== machine && (this.#rng.chance(0.7) || needsVoter));
+    const addresses = (through.length > 0 ? through : machines.filter((other) => other !== machine)).map(
       ({ node }) => node.raftAddress,
     );
     const flags = [`-join=${addresses.join(",")}`, `-join-interval=${this.#rates.joinIntervalMs}ms`];
-    if (this.#behindNat.has(machine)) flags.push("-raft-outbound-only");
     return this.#voters.has(machine) ? flags : [...flags, "-raft-non-voter"];
   }
 
@@ -206,18 +198,8 @@ export class Operator {
     node.raftPort++;
     node.moreFlags = this.#joinFlags(machine, this.#machines, true);
     await this.#bringBack(machine, true);
-    if (!this.#behindNat.has(machine)) for (const replica of this.#behindNat) this.#redirect(replica);
     this.#sim.coverage.hit(this.#voters.size === 2 ? "node of two voters moved" : "node moved");
     for (const other of this.#voters) this.#tellOfMove(other).catch((error) => this.#sim.fail(error));
-  }
-
-  /** Gives an outbound-only replica the present addresses, because a node that has moved can't call it to tell. */
-  #redirect(replica: Machine): void {
-    const { node, faults } = replica;
-    node.moreFlags = this.#joinFlags(replica, this.#machines, true);
-    if (!node.isUp || faults.isHeld || this.#knowsAll(replica)) return;
-    node.kill();
-    faults.restartLater();
   }
 
   /** Restarts a voter with the present addresses in `-join`, as documented, if it has missed a move and there is no leader. */
@@ -312,7 +294,7 @@ export class Operator {
       await this.#sim.sleep(lateJoinMs);
     } while (this.#mayBeMember(machine));
     if (rng.chance(wipeChance)) machine.wipe();
-    if (rng.chance(turnChance) && !this.#behindNat.has(machine)) {
+    if (rng.chance(turnChance)) {
       if (this.#voters.delete(machine)) this.#sim.coverage.hit("voter becomes replica");
       else {
         this.#voters.add(machine);

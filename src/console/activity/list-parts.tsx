@@ -16,18 +16,14 @@ function gapOf({ id, status, omitted = 0 }: Coverage): string | null {
       return `${id} runs an older release, so its statements are unknown.`;
     case "unreachable":
       return `${id} does not answer, so its statements are unknown.`;
-    case "skipped":
-      return `${id} was not asked, so its statements are unknown.`;
   }
 }
 
 const gapsShown = 8;
 
-/** Names the members whose rows a list lacks. Those that were skipped come last, because there may be hundreds. */
+/** Names the members whose rows a list lacks. */
 export function Gaps({ nodes }: { readonly nodes: readonly Coverage[] }): VNode {
-  const gaps = nodes
-    .toSorted((a, b) => Number(a.status === "skipped") - Number(b.status === "skipped"))
-    .flatMap((node) => gapOf(node) ?? []);
+  const gaps = nodes.flatMap((node) => gapOf(node) ?? []);
   return (
     <ul class="warnings">
       {gaps.slice(0, gapsShown).map((gap) => (

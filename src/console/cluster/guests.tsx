@@ -18,7 +18,7 @@ interface Guest
 interface Member {
   readonly id: string;
   readonly guests?: readonly Guest[] | null;
-  readonly guests_status?: "ok" | "unreachable" | "skipped";
+  readonly guests_status?: "ok" | "unreachable";
 }
 
 interface Fleet {

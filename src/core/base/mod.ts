@@ -65,9 +65,9 @@ export {
 export { isLoopbackUrl } from "./loopback-url.ts";
 export { type MemoryPlan, type MemorySizes, memoryShare, memorySizes, planMemory } from "./memory-plan.ts";
 export { nearest, resembledKey } from "./nearest.ts";
-export { isOutboundAddress, outboundAddress } from "./outbound-address.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "./paths.ts";
+export { isPortless, moveToGuestAdvice, portlessAddress } from "./portless-address.ts";
 export { Prng } from "./prng.ts";
 export * as protocolTexts from "./protocol/mod.ts";
 export { plainMessage, waitingPrefix } from "./protocol/mod.ts";

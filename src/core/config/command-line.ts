@@ -1,4 +1,4 @@
-import { formatGoDuration, memoryShare, nodeId, planMemory } from "../base/mod.ts";
+import { formatGoDuration, memoryShare, moveToGuestAdvice, nodeId, planMemory } from "../base/mod.ts";
 import type { Program } from "../ports/mod.ts";
 import type {
   Config,
@@ -177,6 +177,8 @@ function stopped(stop: ParseStop, program: Program): CommandLine {
   const isOurs = program === "quolite";
   if (stop.type === "help") return { type: "exit", code: 0, error: helpText(program), logged: false, isHelp: isOurs };
   const [message = "", expected] = stop.message.split(/\n(?=expected )/);
+  if (message.includes("defined: -raft-outbound-only"))
+    return fatal(`-raft-outbound-only has been removed: ${moveToGuestAdvice}`);
   const advice =
     isOurs && /defined: -p(?:ort)?$/.test(message) ? "; the port is a part of -http-addr localhost:4001" : "";
   return exit(2, `${message}${advice} (${program} -h lists all flags)\n${isOurs && expected ? `${expected}\n` : ""}`);
@@ -332,7 +334,6 @@ function buildConfig(
     bootstrapExpectTimeoutMs: toMs(values["bootstrap-expect-timeout"]),
     connectTimeoutMs: toMs(values["cluster-connect-timeout"]),
     voter: !values["raft-non-voter"] && values.hub === "",
-    isOutboundOnly: values["raft-outbound-only"],
     nodeTls: nodeTls(values),
     compressSnapshots: values["compress-snap-transport"],
     removeShutdown: values["raft-remove-shutdown"],

@@ -158,8 +158,6 @@ export interface Config {
   readonly connectTimeoutMs: number;
   /** False: a read replica. */
   readonly voter: boolean;
-  /** Whether this read replica has no Raft port. `raftAdvertised` is then its `outboundAddress`. */
-  readonly isOutboundOnly: boolean;
   /** Null unless this node is a guest. */
   readonly hub: HubConfig | null;
   /** Null: no TLS between nodes. */

@@ -12,7 +12,6 @@ const memberFlags: readonly OptionName[] = [
   "disco-mode",
   "cluster-key",
   "node-cert",
-  "raft-outbound-only",
   "raft-cluster-remove-shutdown",
   "replicate",
   "auto-backup",

@@ -167,11 +167,6 @@ const cluster = {
   "cluster-connect-timeout": duration(30n * second, "Timeout for connecting to another node."),
   "compress-snap-transport": bool(false, "Compress the snapshots that this node sends, even on fast links."),
   "raft-non-voter": bool(false, "Run as a non-voting read replica."),
-  "raft-outbound-only": bool(
-    false,
-    "As a read replica, listen on no Raft port and only dial out, for a device behind NAT or on a metered link.",
-    { ours: true },
-  ),
   hub: string("", "URL", "Run as a guest: keep a copy of the cluster at this URL, without being a member.", {
     ours: true,
   }),

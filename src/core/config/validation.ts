@@ -1,4 +1,3 @@
-import { outboundAddress } from "../base/mod.ts";
 import { type Address, isUnspecifiedIp, isWholeNumber, parseAddress, splitHostPort } from "./address.ts";
 import type { OptionValues } from "./option-table.ts";
 import { shownValue } from "./shown-command.ts";
@@ -22,9 +21,7 @@ export function validate(
   exists: (path: string) => boolean,
 ): Identity | { readonly error: string } {
   const early =
-    dataDir === ""
-      ? "data directory path is required"
-      : (extensionError(values, exists) ?? pairFault(values) ?? outboundError(values));
+    dataDir === "" ? "data directory path is required" : (extensionError(values, exists) ?? pairFault(values));
   if (early !== null) return { error: early };
   const identity = identify(values);
   if ("error" in identity) return identity;
@@ -57,21 +54,10 @@ function pairFault(values: OptionValues): string | null {
   return values["raft-addr"] === values["http-addr"] ? "HTTP and Raft addresses must differ" : null;
 }
 
-function outboundError(values: OptionValues): string | null {
-  if (!values["raft-outbound-only"]) return null;
-  if (!values["raft-non-voter"])
-    return "-raft-outbound-only needs -raft-non-voter, because the other members must be able to reach a voter";
-  if (isEmpty(values["node-id"]))
-    return "-raft-outbound-only needs -node-id, because the node has no address that could identify it";
-  return null;
-}
-
 function identify(values: OptionValues): Identity | { readonly error: string } {
   const httpText = values["http-addr"];
   const httpAdvertisedText = values["http-adv-addr"] || httpText;
-  const raftAdvertisedText = values["raft-outbound-only"]
-    ? outboundAddress(values["node-id"])
-    : values["raft-adv-addr"] || values["raft-addr"];
+  const raftAdvertisedText = values["raft-adv-addr"] || values["raft-addr"];
   if ([httpText, httpAdvertisedText].some((text) => /^http/i.test(text)))
     return { error: "HTTP options should not include protocol (http:// or https://)" };
   const httpAddress = parseAddress(httpText);
@@ -104,7 +90,7 @@ function clusterError(values: OptionValues, { raftAddress, raftAdvertised }: Ide
   if (expected > 0n && values["raft-non-voter"]) return "bootstrapping only applicable to voting nodes";
   for (const address of elements(values.join)) {
     if (!isAddress(address)) return `${shownValue(address)} is an invalid join address`;
-    if (expected !== 0n || values["raft-outbound-only"]) continue;
+    if (expected !== 0n) continue;
     if (address === raftAdvertised.text || address === raftAddress.text)
       return "node cannot join with itself unless bootstrapping";
   }

@@ -102,8 +102,6 @@ export interface NodeOptions {
   readonly compressSnapTransport?: boolean | undefined;
   /** `-raft-non-voter`: Run as a non-voting read replica. */
   readonly raftNonVoter?: boolean | undefined;
-  /** `-raft-outbound-only`: As a read replica, listen on no Raft port and only dial out, for a device behind NAT or on a metered link. */
-  readonly raftOutboundOnly?: boolean | undefined;
   /** `-hub`: Run as a guest: keep a copy of the cluster at this URL, without being a member. */
   readonly hub?: string | undefined;
   /** `-hub-token`: File with this guest's token, which needs the permission replicate; reloaded when it changes. */

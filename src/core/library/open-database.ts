@@ -85,8 +85,7 @@ async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOp
   if (unknown !== null) throw failure("OPEN_FAILED", unknown);
   const consistency = consistencyOf({ level, freshness });
   const { raftAddr, httpAddr, join, bootstrapExpect, discoMode, hub } = options;
-  const isMember =
-    (raftAddr ?? join ?? bootstrapExpect ?? discoMode ?? hub) !== undefined || options.raftOutboundOnly === true;
+  const isMember = (raftAddr ?? join ?? bootstrapExpect ?? discoMode ?? hub) !== undefined;
   const closedPorts = [...(isMember ? [] : ["raft" as const]), ...(httpAddr === undefined ? ["http" as const] : [])];
   const directory = dir ?? dirs.mkdtempSync(`${temporaryDirectory(ports, dirs)}/quolite-`);
   const removeFiles = (): void => (memory ? dirs.rmSync(directory, { recursive: true, force: true }) : undefined);

@@ -1,4 +1,4 @@
-import { nearest } from "../base/mod.ts";
+import { moveToGuestAdvice, nearest } from "../base/mod.ts";
 import { nodeFlags } from "../config/mod.ts";
 import type { NodeOptions } from "./node-options.ts";
 
@@ -13,6 +13,7 @@ export function unknownOption(options: object): string | null {
     ([name, value]) => value !== undefined && !optionNames.includes(name),
   )?.[0];
   if (unknown === undefined) return null;
+  if (unknown === "raftOutboundOnly") return `raftOutboundOnly has been removed: ${moveToGuestAdvice}`;
   const similar = nearest(unknown, optionNames);
   return `there is no option ${unknown}${similar === null ? "" : `, did you mean ${similar}?`}`;
 }

@@ -43,8 +43,6 @@ export interface PeerSocket {
   readonly remoteAddress: string;
   /** Bytes that were passed to `send` and that the system has not accepted yet. */
   readonly unsentBytes: number;
-  /** True for a stream inside a tunnel, which detects a dead peer for all of its streams. */
-  readonly isTunneled?: boolean;
   /** True once a dial has completed its TLS handshake. */
   readonly isSecured?: boolean;
   /** Returns null unless the connection is open and the other side has a certificate. Absent if the port has no TLS. */

@@ -1,5 +1,5 @@
 import type { ShippedNode, Standby } from "../backup/log/mod.ts";
-import { isJsonObject, isOutboundAddress, parseJson, present } from "../base/mod.ts";
+import { isJsonObject, isPortless, parseJson, present } from "../base/mod.ts";
 import { type NodeHost, readRecovery } from "../cluster/host/mod.ts";
 import { type Files, type RuntimePorts, readLenientText, replaceText } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
@@ -76,9 +76,9 @@ export function backupWriter(
     isLeader: () => host.isOpen && host.cluster.role === "leader",
     isOnlyVoter: () => host.cluster.configuration.members.every(({ id, voter }) => voter === (id === host.cluster.id)),
     readClocks: () => {
-      // Read replicas are often away, so voters come first. The links of outbound-only ones may be metered.
+      // Read replicas are often away, so voters come first.
       const others = host.cluster.others
-        .filter(({ address }) => !isOutboundAddress(address))
+        .filter(({ address }) => !isPortless(address))
         .toSorted((left, right) => Number(right.voter) - Number(left.voter));
       return others.slice(0, clocksMax).map(async ({ address }) => {
         const sentMs = clock.monotonicMs();

@@ -48,9 +48,9 @@ export function exposureOf(
   program: Process["program"],
   closedPorts: readonly ("http" | "raft")[],
 ): Exposure {
-  const { authFile, httpAddress, httpTls, raftAddress, nodeTls, isOutboundOnly, isKeyWaived } = config;
+  const { authFile, httpAddress, httpTls, raftAddress, nodeTls, isKeyWaived } = config;
   const isHttpOpen = !closedPorts.includes("http") && !httpTls?.verifyClient;
-  const isRaftOpen = !closedPorts.includes("raft") && !isOutboundOnly && !nodeTls?.verifyClient;
+  const isRaftOpen = !closedPorts.includes("raft") && !nodeTls?.verifyClient;
   const open = [...(isHttpOpen ? [httpAddress] : []), ...(isRaftOpen ? [raftAddress] : [])];
   const exposed = open.filter((address) => !isLoopback(address)).map(({ text }) => text);
   if (authFile !== null || exposed.length === 0) return { type: "protected" };

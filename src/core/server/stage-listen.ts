@@ -7,7 +7,7 @@ import type { Listening, NodeBase, Prepared } from "./node-stages.ts";
 /** Opens the ports for peers and clients. Both are told "not open" until the host has opened. */
 export async function listen(base: NodeBase, prepared: Prepared): Promise<Outcome<Listening>> {
   const { config, closedPorts } = base;
-  if (!closedPorts.includes("raft") && !config.isOutboundOnly && config.hub === null) {
+  if (!closedPorts.includes("raft") && config.hub === null) {
     const { listenToPeers } = await import("./network.ts");
     const { process: system } = base.ports;
     const peers = await listenToPeers(prepared.network, config, system.os);

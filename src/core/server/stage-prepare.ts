@@ -74,7 +74,6 @@ async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecur
         stages.built?.services.local.transactions.memberStopped(id);
       },
       arriving: (id) => stages.built?.host.peerSending(id),
-      tunnelClosed: (id) => stages.built?.host.peerGone(id),
       log: (text) => log.log("mux", text),
     },
   });

@@ -23,7 +23,7 @@ export interface GuestRow {
 /** The guests of one member. */
 export type GuestList =
   | { readonly status: "ok"; readonly rows: readonly GuestRow[] }
-  | { readonly status: "unreachable" | "skipped"; readonly error: string };
+  | { readonly status: "unreachable"; readonly error: string };
 
 export interface GuestCounts {
   readonly connected: number;

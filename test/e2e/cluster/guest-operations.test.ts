@@ -27,8 +27,7 @@ test("any member lists the guests of all members, and a device that is switched 
   const hub = cluster.node(1);
   const joining = ["-join", hub.raftAddress, "-raft-non-voter"];
   const replica = await cluster.add("bun", [...joining, "-http-threads", "2"]);
-  const metered = await cluster.add("bun", [...joining, "-raft-outbound-only"]);
-  await Promise.all([replica.start(), metered.start()]);
+  await replica.start();
   expect(await metricsOf(hub)).not.toContain("guest");
   expect(await asAdmin(hub, "/status")).not.toHaveProperty("guests");
   expect(await shell(hub, ".mode box", ".guests")).toContain("No connected guest");
@@ -50,7 +49,6 @@ test("any member lists the guests of all members, and a device that is switched 
   const members = {
     n1: { guests_status: "ok", guests: [till] },
     n2: { guests_status: "ok", guests: [clone, clone] },
-    n3: { guests_status: "skipped", guests: null },
   };
   await eventually(async () => expect(await asAdmin(hub, "/nodes?guests")).toMatchObject(members));
   expect(await asAdmin(replica, "/nodes?guests&ver=2")).toMatchObject({ nodes: Object.values(members) });

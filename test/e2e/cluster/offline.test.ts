@@ -11,7 +11,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { close, execute, StreamClient } from "../../support/stream-client.ts";
 import { open } from "../../support/this-runtime.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { firstInCi, variant } from "../../support/variants.ts";
+import { variant } from "../../support/variants.ts";
 
 const schema = 'CREATE TABLE IF NOT EXISTS t(x UNIQUE); CREATE INDEX IF NOT EXISTS "By x" ON t(x); -- done';
 const steps = ["CREATE TABLE orders(item); INSERT INTO orders VALUES('tea')"];
@@ -83,26 +83,22 @@ async function expectOfflineLife(options: Parameters<Open>[0], reconnect: () => 
   expect(online.ageMs).toBeLessThan(offline.ageMs ?? 0);
 }
 
-test.for(firstInCi([true, false]))(
-  "an embedded replica starts offline and catches up (outbound-only: %s)",
-  async (raftOutboundOnly) => {
-    const hub = (await startCluster([anyRuntime])).node(1);
-    const member = { nodeId: "device", raftAddr: `127.0.0.1:${await freePort()}`, join: [hub.raftAddress] };
-    const options = { ...member, dir: workspace(), raftNonVoter: true, raftOutboundOnly, level: "none" } as const;
-    const first = await opened({ ...options, schema });
-    await fill(first);
-    hub.pause();
-    // An outbound-only replica takes too long for this test to notice the silence.
-    if (!raftOutboundOnly) await expectCode(first.execute("DELETE FROM t WHERE x = 9"), "OUTCOME_UNKNOWN");
-    await first.close();
-    const closedMs = Date.now();
-    const second = await opened(options);
-    const offlineMs = Date.now() - closedMs;
-    expect((await second.copyStatus()).ageMs).toBeGreaterThanOrEqual(offlineMs);
-    await second.close();
-    await expectOfflineLife(options, () => hub.resume());
-  },
-);
+test("an embedded replica starts offline and catches up", async () => {
+  const hub = (await startCluster([anyRuntime])).node(1);
+  const member = { nodeId: "device", raftAddr: `127.0.0.1:${await freePort()}`, join: [hub.raftAddress] };
+  const options = { ...member, dir: workspace(), raftNonVoter: true, level: "none" } as const;
+  const first = await opened({ ...options, schema });
+  await fill(first);
+  hub.pause();
+  await expectCode(first.execute("DELETE FROM t WHERE x = 9"), "OUTCOME_UNKNOWN");
+  await first.close();
+  const closedMs = Date.now();
+  const second = await opened(options);
+  const offlineMs = Date.now() - closedMs;
+  expect((await second.copyStatus()).ageMs).toBeGreaterThanOrEqual(offlineMs);
+  await second.close();
+  await expectOfflineLife(options, () => hub.resume());
+});
 
 variant(
   "a replica serves its copy beside a hub of another cluster or key, says why, and follows its own hub again",
@@ -113,7 +109,7 @@ variant(
     const hubOptions = { dir: workspace(), nodeId: "hub", raftAddr: await address(), clusterKey: keyFile };
     const hub = await opened({ ...hubOptions, schema });
     await hub.execute("INSERT INTO t VALUES(1)");
-    const member = { nodeId: "device", join: [hubOptions.raftAddr], raftNonVoter: true, raftOutboundOnly: true };
+    const member = { nodeId: "device", join: [hubOptions.raftAddr], raftNonVoter: true, raftAddr: await address() };
     const httpAddr = await address();
     const options = { ...member, dir: workspace(), httpAddr, clusterKey: keyFile, level: "none" } as const;
     await (await opened(options)).close();

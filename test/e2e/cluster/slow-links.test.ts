@@ -7,7 +7,7 @@ test.each(runtimesFor("bun"))(
   "a write that occupies a replica's link for 12 s is sent once, on %s",
   async (runtime) => {
     const link = newLink();
-    const { hub, device, launchDevice } = await hubAndDevice(runtime, link, []);
+    const { hub, device, launchDevice } = await hubAndDevice(runtime, link);
     await launchDevice();
     await insertKilobytes(hub, 1);
     await expectKilobytes(device, 1);

@@ -27,13 +27,13 @@ export const expectKilobytes = (node: MemberProcess, count: number): Promise<voi
   }, transferMsMax);
 
 /** Starts a hub, and returns it with a read replica on the other side of the link, which is not started yet. */
-export async function hubAndDevice(runtime: RuntimeName, link: SlowLink, deviceFlags: readonly string[]) {
+export async function hubAndDevice(runtime: RuntimeName, link: SlowLink) {
   const cluster = await idleCluster([runtime, runtime], clusterKeyFlags());
   const hub = cluster.node(1);
   const device = cluster.node(2);
   const hubAddress = await link.addressOf(hub.ports.raft, "outside");
   const deviceAddress = await link.addressOf(device.ports.raft, "site");
   await hub.start(["-raft-adv-addr", hubAddress]);
-  const flags = ["-raft-adv-addr", deviceAddress, "-raft-non-voter", "-join", hubAddress, ...deviceFlags];
+  const flags = ["-raft-adv-addr", deviceAddress, "-raft-non-voter", "-join", hubAddress];
   return { hub, device, launchDevice: () => device.launch(flags) };
 }

@@ -16,7 +16,7 @@ test.each(["node", "bun", "deno"] as const)(
   "a member behind 256 kbit/s with a round trip of 600 ms is included with all its statements, on %s",
   async (runtime) => {
     const link = newLink();
-    const { hub, device, launchDevice } = await hubAndDevice(runtime, link, []);
+    const { hub, device, launchDevice } = await hubAndDevice(runtime, link);
     await launchDevice();
     await insertKilobytes(hub, 1);
     await expectKilobytes(device, 1);

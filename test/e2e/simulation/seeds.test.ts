@@ -147,7 +147,7 @@ test.each(mutants.filter(({ name }) => sought.includes(name)))(
 
 test.each([
   [
-    "voters and an outbound-only replica on slow links transfer everything once, in bounded space",
+    "voters and a read replica on slow links transfer everything once, in bounded space",
     "--slow-links",
     { hasSlowLinks: true },
     1,

@@ -6,6 +6,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { ask, eventually, execute, numberOf, query, write } from "../../support/cluster-fixture.ts";
 import { MemberProcess } from "../../support/cluster-process.ts";
+import { guestToken } from "../../support/guests.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
 import { asAdmin, clusterKeyFlags } from "../../support/secured-cluster.ts";
@@ -270,18 +271,29 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
   }
 
   if (hasDevice) {
-    test("an outbound-only replica from an earlier release follows its leader without joining again", async () => {
+    test("an outbound-only member from an earlier release becomes a guest with its data, and is removed", async () => {
       const tempDir = workspace();
       for (const id of ["secured", "device"]) unpack(release, id, tempDir);
       const hub = await member("secured", anyRuntime, tempDir, 19_411);
       const device = await member("device", anyRuntime, tempDir);
+      const expectOrders = (values: readonly string[][]) =>
+        eventually(async () => {
+          const { text } = await query(device, "SELECT item FROM orders", "?db=acme&level=none");
+          expect(JSON.parse(text)).toMatchObject({ results: [{ values }] });
+        });
       await hub.start(clusterKeyFlags());
-      await device.start([...clusterKeyFlags(), "-raft-non-voter", "-raft-outbound-only"]);
+      expect((await asAdmin(hub, "/nodes?nonvoters")).device).toMatchObject({ voter: false, reachable: false });
+      const token = await guestToken(hub, "device");
+      await hub.stop();
+
+      await device.launch(["-hub", hub.url, "-hub-token", token]);
+      await expectOrders([["tea"]]);
+      await hub.start(clusterKeyFlags());
+      await asAdmin(hub, "/remove", { id: "device" }, "DELETE");
       await asAdmin(hub, "/db/execute?db=acme", ["INSERT INTO orders VALUES('milk')"]);
-      await eventually(async () => {
-        const { results } = await asAdmin(device, "/db/query?db=acme&level=none", ["SELECT item FROM orders"]);
-        expect(results).toMatchObject([{ values: [["tea"], ["milk"]] }]);
-      });
+      await expectOrders([["tea"], ["milk"]]);
+      expect(Object.keys(await asAdmin(hub, "/nodes?nonvoters"))).toEqual(["secured"]);
+      expect(readdirSync(device.dir)).not.toContain("replaced.sqlite");
     });
   }
 

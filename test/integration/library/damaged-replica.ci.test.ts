@@ -18,7 +18,7 @@ import { firstInCi, variant } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 const ballastBytes = 1_000_000;
-const roles = ["guest", "replica", "outbound-only replica"] as const;
+const roles = ["guest", "replica"] as const;
 
 async function setUp(role: (typeof roles)[number] | "voter") {
   const hubOptions = { raftAddr: await freeAddress() };
@@ -30,7 +30,7 @@ async function setUp(role: (typeof roles)[number] | "voter") {
     clusterKey: fleet.path("key"),
     level: "none",
     raftNonVoter: role !== "voter",
-    ...(role === "outbound-only replica" ? { raftOutboundOnly: true } : { raftAddr: await freeAddress() }),
+    raftAddr: await freeAddress(),
   };
   const start = (options: object = {}) =>
     role === "guest" ? fleet.guest("till", options) : fleet.node("till", { ...member, ...options });
@@ -121,7 +121,7 @@ test.for(roles)("without its hub, the %s serves its intact tables, and heals whe
 });
 
 test("without its hub, a replica that can verify nothing serves nothing and destroys nothing", async () => {
-  const { fleet, hub, hubOptions, start, path, spoil } = await setUp("outbound-only replica");
+  const { fleet, hub, hubOptions, start, path, spoil } = await setUp("replica");
   await hub.close();
   spoil("checkpoint");
   const before = readFileSync(path("db.sqlite"));

@@ -171,11 +171,16 @@ test("the first write after open waits for the handshakes of a slow link, but no
   expect(await rowsOf(guest)).toBe("old first");
 });
 
-variant("an outbound-only member becomes a guest without a new copy, and so does its clone", async () => {
+variant("a read replica becomes a guest without a new copy, and so does its clone", async () => {
   const raftAddr = await freeAddress();
   const { fleet, hub } = await EmbeddedFleet.start({ raftAddr });
   await hub.execute(addBallast);
-  const asMember = { join: [raftAddr], clusterKey: fleet.path("key"), raftNonVoter: true, raftOutboundOnly: true };
+  const asMember = {
+    join: [raftAddr],
+    clusterKey: fleet.path("key"),
+    raftNonVoter: true,
+    raftAddr: await freeAddress(),
+  };
   await (await fleet.node("till", { ...asMember, nodeId: "till", level: "none" })).close();
   fleet.copy("till", "clone");
   const guests = [await fleet.guest("till"), await fleet.guest("clone")];

@@ -17,7 +17,6 @@ const waitMsMax = 900_000;
 const deviceFlags = {
   voter: [],
   replica: ["-raft-non-voter"],
-  "outbound-only replica": ["-raft-non-voter", "-raft-outbound-only"],
 } as const;
 /** What a node logs when it gives up a connection or a snapshot. The file of a load may rightly give way to a snapshot, which reuses its pages. */
 const givingUp = /no sign of life|no hello|i\/o timeout| missed: /;

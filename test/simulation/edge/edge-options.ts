@@ -7,7 +7,7 @@ const kibibyte = 1024;
 
 export interface EdgeOptions {
   /** The role of the last node, the *device*, which is behind a slow link and a NAT. */
-  readonly device: "replica" | "outbound-only replica" | "voter";
+  readonly device: "replica" | "voter";
   /** Number of other nodes, all of which vote. */
   readonly hubs: number;
   /** Whether each of them is behind such a link too. Otherwise they share a LAN. */
@@ -17,7 +17,7 @@ export interface EdgeOptions {
 }
 
 export function drawEdgeOptions(rng: Rng): EdgeOptions {
-  const device = rng.pick(["replica", "outbound-only replica", "voter", "voter"] as const);
+  const device = rng.pick(["replica", "replica", "voter", "voter"] as const);
   const isSpread = device === "voter" && rng.chance(0.6);
   const kilobitsPerSecond = isSpread ? rng.pick([1000, 2000, 5000]) : rng.pick([256, 512, 1000, 2000]);
   const down = {

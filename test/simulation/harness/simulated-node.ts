@@ -1,4 +1,3 @@
-import { outboundAddress } from "../../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../../src/core/cluster/host/mod.ts";
 import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
@@ -113,12 +112,7 @@ export class SimulatedNode {
     return this.#sim.nowMs - this.#startedMs;
   }
 
-  /** The address under which the cluster knows it. */
   get raftAddress(): string {
-    return this.moreFlags.includes("-raft-outbound-only") ? outboundAddress(this.name) : this.listenAddress;
-  }
-
-  get listenAddress(): string {
     return `${this.name}:${this.raftPort}`;
   }
 
@@ -179,7 +173,7 @@ export class SimulatedNode {
         commandLine: [
           ...ownFlags,
           "-without-cluster-key",
-          `-raft-addr=${this.listenAddress}`,
+          `-raft-addr=${this.raftAddress}`,
           ...this.moreFlags,
           this.dir,
         ],

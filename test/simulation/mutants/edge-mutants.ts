@@ -7,7 +7,7 @@ export const edgeMutants: readonly Mutant[] = [
     name: "ping-waits-behind-entry",
     about: "a connection that is busy with a large entry is closed as dead, and the entry starts again",
     file: "src/core/peers/transport/peer-connection.ts",
-    from: "if (this.#liveness.isReportDue(nowMs, this.#isChecked)) this.#pong();",
+    from: "if (this.#liveness.isReportDue(nowMs, !this.#isGuestLink)) this.#pong();",
     to: "",
     ...onSlowLinks,
   },

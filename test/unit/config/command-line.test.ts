@@ -166,7 +166,7 @@ describe("help", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed.slice(0, 4)).toEqual(["node-id", "http-addr", "raft-addr", "join"]);
     expect(listed.sort()).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(117);
+    expect(listed).toHaveLength(116);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");
@@ -257,7 +257,7 @@ describe("flag validation reports the first broken rule", () => {
     ["-join=r:1,x D", "x is an invalid join address"],
     [
       "-raft-non-voter -raft-outbound-only D",
-      "-raft-outbound-only needs -node-id, because the node has no address that could identify it",
+      "-raft-outbound-only has been removed: make the device a guest, and remove its member (docs/reference/versions.md#from-an-outbound-only-member-to-a-guest)",
     ],
     ["-join=r:1, D", " is an invalid join address"],
     [`${node} -join=r:2 -auto-restore=f D`, "node cannot join with itself unless bootstrapping"],
@@ -388,7 +388,6 @@ describe("the settings", () => {
       bootstrapExpectTimeoutMs: 120_000,
       connectTimeoutMs: 30_000,
       voter: true,
-      isOutboundOnly: false,
       hub: null,
       nodeTls: null,
       compressSnapshots: false,
@@ -568,9 +567,4 @@ describe("the node's memory", () => {
     expect(fatalOf("-memory-max 1000 D")).toBe("-memory-max must be 0 or at least 67108864");
     expect(fatalOf("-raft-log-segment 1000 D")).toBe("-raft-log-segment must be 0 or between 1048576 and 1073741824");
   });
-});
-
-test("an outbound-only replica may join a hub at the default Raft address, on which it doesn't listen itself", () => {
-  const config = configOf("-node-id=till -raft-non-voter -raft-outbound-only -join=localhost:4002 D");
-  expect(config).toMatchObject({ join: ["localhost:4002"], raftAdvertised: { text: "till.outbound.invalid:0" } });
 });

@@ -11,7 +11,6 @@ test.each([
   ["-http-addr=db:4001 -http-cert=c -http-key=k", "db:4001"],
   ["-http-addr=db:4001 -raft-addr=db:4002 -http-cert=c -http-key=k -http-verify-client", "db:4002"],
   ["-raft-addr=db:4002 -node-cert=c -node-key=k -node-verify-client", null],
-  ["-raft-addr=db:4002 -node-id=a -raft-non-voter -raft-outbound-only -join=hub:4002", null],
 ])("with %s, the refused addresses are: %s", (flags, exposed) => {
   expect(exposureOf(configOf(flags.split(" ")), "quolite", [])).toEqual(
     exposed === null

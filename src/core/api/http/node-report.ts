@@ -5,7 +5,7 @@ import type { NodeReport, PlainStruct, PlainValue } from "../../service/mod.ts";
 export function nodeStruct({ id, addr, voter, leader, probe, guests }: NodeReport): PlainStruct {
   const members = new Map<string, PlainValue>();
   if (id !== "") members.set("id", id);
-  if (probe.reachable && probe.apiUrl !== null) members.set("api_addr", probe.apiUrl);
+  if (probe.reachable) members.set("api_addr", probe.apiUrl);
   if (addr !== "") members.set("addr", addr);
   members.set("version", probe.reachable ? (probe.version === "" ? "unknown" : probe.version) : "");
   members.set("voter", voter);

@@ -190,7 +190,7 @@ const administration: Members = {
       time: number,
       time_s: string,
       error: string,
-      guests_status: choice("ok", "unreachable", "skipped"),
+      guests_status: choice("ok", "unreachable"),
       guests_error: string,
       guests: described(nullable(listOf(ref("Guest"))), "Only with the parameter `guests`. Null if they are unknown."),
     },
@@ -242,7 +242,7 @@ const administration: Members = {
   Cluster: object(clusterReport),
   ClusterEvent: anyOf(object({ type: choice("cluster"), ...clusterReport }), ref("Event")),
   AskedNode: object(
-    { id: string, status: choice("ok", "unsupported", "unreachable", "skipped") },
+    { id: string, status: choice("ok", "unsupported", "unreachable") },
     {
       error: described(string, "Why the node is not included."),
       writer_stalled_ms: integer,

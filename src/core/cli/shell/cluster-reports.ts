@@ -31,10 +31,8 @@ export const duration = (ms: number): string =>
 
 export function noteNodes(session: Session, nodes: readonly NodeStatus[]): void {
   const note = (text: string): void => session.note(visible(text));
-  const skipped = nodes.filter(({ status }) => status === "skipped").length;
-  if (skipped > 0) note(`Outbound-only replicas are not included: ${skipped}`);
   for (const { id, status, error, writer_stalled_ms: stalledMs, omitted } of nodes) {
-    if (status !== "ok" && status !== "skipped") note(`warning: node ${id} is not included: ${error}`);
+    if (status !== "ok") note(`warning: node ${id} is not included: ${error}`);
     if (omitted !== undefined) note(`warning: node ${id} has ${omitted} newer requests that are not shown`);
     if (stalledMs !== undefined) note(`warning: the writer of node ${id} has been stalled for ${duration(stalledMs)}`);
   }

@@ -14,11 +14,10 @@ const tickMsMax = 50;
 const leaseTicksMin = 5;
 /** A shorter tick would keep an idle node busy. */
 const commitMsMin = 5;
-/**
- * No flag changes this, because an outbound-only replica must know what to expect from any leader. It is also the interval of keep-alives
- * to voters, so it must stay below `idleMaxMs` in `call-client.ts`.
- */
-const quietHeartbeatMs = 10_000;
+/** Must stay below `idleMaxMs` in `call-client.ts`, so that the connection for out-of-band heartbeats stays open. */
+const keepAliveMs = 10_000;
+/** An idle guest hears from its hub only once in `followMsMax`, and may miss two of those messages. */
+const guestLeaderTimeoutMs = 30_000;
 
 /** Converts the flags' durations to Raft ticks. */
 export function raftSettings(config: Config, id: NodeId): RaftSettings {
@@ -40,8 +39,8 @@ export function raftSettings(config: Config, id: NodeId): RaftSettings {
     commitTicks: ticks(commitMs),
     transferTicks: candidateTimeoutTicks,
     diskStallTicks: Math.max(electionTimeoutTicks, ticks(diskStallMs)),
-    quietHeartbeatTicks: ticks(quietHeartbeatMs),
-    isQuiet: config.isOutboundOnly || config.hub !== null,
+    keepAliveTicks: ticks(keepAliveMs),
+    leaderTimeoutTicksMin: config.hub === null ? 1 : ticks(guestLeaderTimeoutMs),
   };
   return { options, tickMs };
 }

@@ -3,7 +3,7 @@ import {
   done,
   failed,
   type Hasher,
-  isOutboundAddress,
+  isPortless,
   type LogIndex,
   logIndex,
   type NodeId,
@@ -84,8 +84,7 @@ function parseMember(item: unknown): Outcome<Member> {
     return failed("id and address must be strings, non_voter true or false");
   if (id === "") return failed("empty ID in configuration");
   if (address === "") return failed("empty address in configuration");
-  if (isOutboundAddress(address) && !nonVoter)
-    return failed(`node ${id} is outbound-only, so it needs "non_voter": true`);
+  if (isPortless(address) && !nonVoter) return failed(`node ${id} has no Raft port, so it needs "non_voter": true`);
   return done({ id: nodeId(id), address, voter: !nonVoter });
 }
 

@@ -1,13 +1,6 @@
 import type { NodeId } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import {
-  type Configuration,
-  configuration,
-  isOnlyVoter,
-  isOtherDataDir,
-  isVoter,
-  memberOf,
-} from "../../consensus/raft/mod.ts";
+import { type Configuration, configuration, isOnlyVoter, isOtherDataDir, memberOf } from "../../consensus/raft/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { randomInteger } from "../../ports/mod.ts";
 import type { ClusterOutcome } from "../../requests/local/mod.ts";
@@ -15,8 +8,6 @@ import { registerMs } from "../discovery/mod.ts";
 import { type Founder, foundedClusterId } from "../identity/mod.ts";
 import { memberListError } from "../replication/mod.ts";
 import { type FormationPorts, type FormingNode, faultOf, JoinClient } from "./join-client.ts";
-import { voterIsOutbound } from "./join-decision.ts";
-import { OutboundReplica } from "./outbound-replica.ts";
 import { OwnMembership, redialMs } from "./own-membership.ts";
 
 /** How a starting node gets into a cluster. */
@@ -36,8 +27,6 @@ type FormationPlan =
 export function formationPlan(config: Config, id: NodeId, configuration: Configuration): FormationPlan {
   const [only, ...others] = configuration.members;
   const { discovery } = config;
-  if (config.isOutboundOnly && config.join.length === 0 && discovery === null && isVoter(configuration, id))
-    return { type: "refused", reason: voterIsOutbound(id) };
   if (discovery?.mode === "dns" || discovery?.mode === "dns-srv") return { type: "boot" };
   if (discovery !== null) return { type: only === undefined ? "register" : "nothing" };
   if (config.join.length > 0) {
@@ -133,7 +122,6 @@ export class Formation {
 
   async run(): Promise<FormationOutcome> {
     const { cluster } = this.#node;
-    if (this.#config.isOutboundOnly) void new OutboundReplica(this.#joining).run();
     const { hasCopy } = this;
     const end = this.#keepCopy(await this.#form(formationPlan(this.#config, cluster.id, cluster.configuration)));
     // A member loses nothing if it is stopped before it has reached its cluster again.

@@ -1,4 +1,4 @@
-import { isOutboundAddress, type NodeId } from "../../base/mod.ts";
+import type { NodeId } from "../../base/mod.ts";
 import {
   type Configuration,
   type ConfigurationChange,
@@ -32,7 +32,6 @@ interface JoinEvidence {
  */
 export function mayFollow(configuration: Configuration, self: NodeId, joiner: Member): boolean {
   const known = memberOf(configuration, joiner.id);
-  if (isOutboundAddress(joiner.address)) return false;
   const voters = votersOf(configuration);
   if (known === undefined || known.dataDirId === undefined || known.dataDirId !== joiner.dataDirId) return false;
   return voters.length === 2 && voters.includes(self) && known.voter && known.id !== self;
@@ -51,9 +50,6 @@ export function readOnlyJoinError({ members }: Configuration, joiner: Member): s
   if (voter === undefined) return null;
   return `node ${voter.id} at ${voter.address} is a voter, and replacing or moving it needs the permission join: choose another -node-id and -raft-addr`;
 }
-
-export const voterIsOutbound = (id: NodeId): string =>
-  `node ${id} is a voter, which can't use -raft-outbound-only: remove it from the cluster, and let it join again as a read replica`;
 
 /** `leader` is the node that decides. */
 export function decideJoin(
@@ -77,7 +73,6 @@ export function decideJoin(
   if (holder === undefined) {
     // A node with a new address, or whose data directory was unknown, keeps its vote.
     const voter = known?.voter ?? joiner.voter;
-    if (voter && isOutboundAddress(joiner.address)) return { type: "refused", reason: voterIsOutbound(joiner.id) };
     return { type: "change", change: { type: "put", member: { ...joiner, voter } } };
   }
   // Removing a dead voter is safe: the others have elected a leader without it.

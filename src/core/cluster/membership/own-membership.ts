@@ -6,8 +6,6 @@ export const redialMs = 1_000;
 const recordPauseMs = 1_000;
 /** Interval at which a leaderless member checks whether it was removed. */
 const probePauseMs = 5_000;
-/** The same on a metered link. A longer pause would cost more, because the idle connection would close. */
-const meteredProbePauseMs = 20_000;
 const askTimeoutMs = 2_000;
 /** Maximum rounds of membership probes at startup while no peer responds. Gives the others a minute to come up. */
 const probeRoundsMax = 12;
@@ -77,9 +75,8 @@ export class OwnMembership {
     // Nor must a member that is removed after startup but before it has seen a leader.
     if (cluster.own !== null && !(await this.#wasRemoved)) isToJoin = false;
     let isTold = false;
-    const pauseMs = this.#joining.config.isOutboundOnly ? meteredProbePauseMs : probePauseMs;
     for (;;) {
-      await this.#joining.pauseWithLeader(isToJoin ? probePauseMs : pauseMs);
+      await this.#joining.pauseWithLeader(probePauseMs);
       if (this.#joining.signal.aborted) return void unwatch();
       if (cluster.leader !== null) isTold = false;
       else if (isToJoin) await this.#rejoin();

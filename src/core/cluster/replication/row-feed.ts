@@ -1,4 +1,4 @@
-import { createHasher, isBytes, isOutboundAddress, type LogIndex, logIndex } from "../../base/mod.ts";
+import { createHasher, isBytes, isPortless, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 import type { CallHandlers, PeerNetwork } from "../../peers/transport/mod.ts";
@@ -254,9 +254,9 @@ export class RowFeed implements RowChanges {
     let oldest = Number.POSITIVE_INFINITY;
     let isSure = true;
     const rankOf = ({ id, voter }: Member): number => Number(id === cluster.leader) + Number(voter);
-    // Only voters can reach an outbound-only replica, and its link may be metered.
+    // A member without a port never replies, and must not leave the answer in doubt for ever.
     const members = cluster.others
-      .filter(({ address }) => !isOutboundAddress(address))
+      .filter(({ address }) => !isPortless(address))
       .toSorted((left, right) => rankOf(right) - rankOf(left));
     for (const { address } of members) {
       const args = { after: position, bytesMax: blockBytesMax };

@@ -5,7 +5,7 @@ import { assert, done, failed, type LogIndex, type NodeId, type Outcome, present
  */
 export interface Member {
   readonly id: NodeId;
-  /** Address for other nodes, `host:port`. Raft only looks whether it is that of an outbound-only replica. */
+  /** Address for other nodes, `host:port`. Raft doesn't interpret it. */
   readonly address: string;
   readonly voter: boolean;
   /**

@@ -56,10 +56,10 @@ export interface RaftOptions {
   readonly transferTicks: number;
   /** A leader steps down once its disk has stalled for this long on entries that a majority has stored without it. */
   readonly diskStallTicks: number;
-  /** Interval between heartbeats to an outbound-only replica that is up to date (`quiet-replicas.ts`), and out of band to a voter. */
-  readonly quietHeartbeatTicks: number;
-  /** Whether this server is such a replica. */
-  readonly isQuiet: boolean;
+  /** Interval between out-of-band heartbeats to an idle voter. */
+  readonly keepAliveTicks: number;
+  /** A follower waits at least this long for its leader's next message. It exceeds the election timeout only on a guest. */
+  readonly leaderTimeoutTicksMin: number;
 }
 
 /** Options for a tick of 50 ms. Equal to rqlite's defaults where it has the same option. */
@@ -80,13 +80,13 @@ export const defaultRaftOptions: Omit<RaftOptions, "id"> = {
   snapshotRetryTicks: 20,
   transferTicks: 20,
   diskStallTicks: 100,
-  quietHeartbeatTicks: 200,
-  isQuiet: false,
+  keepAliveTicks: 200,
+  leaderTimeoutTicksMin: 1,
 };
 
 /** Validates the options. The error names the first violated constraint. */
 export function checkRaftOptions(options: RaftOptions): Outcome<RaftOptions> {
-  const { id, isQuiet: _isQuiet, ...numbers } = options;
+  const { id, ...numbers } = options;
   if (id === "") return failed("id must not be empty");
   for (const [name, value] of Object.entries(numbers)) {
     if (!Number.isSafeInteger(value) || value < 1) return failed(`${name} must be a positive integer, not ${value}`);

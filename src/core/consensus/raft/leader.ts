@@ -4,7 +4,6 @@ import { becomeFollower } from "./follower.ts";
 import { advanceJoining, configurationCommitted, resign, tickJoining, trackMembers } from "./membership.ts";
 import type { AppendEntriesResponse } from "./messages.ts";
 import { hasMajority, heldByMajority, type Progress, ReadQueue, ReadQuorum } from "./progress.ts";
-import { heartbeatInterval } from "./quiet-replicas.ts";
 import { advanceReads, tickReads } from "./reads.ts";
 import { heartbeat, heartbeatAhead, offerSnapshot, replicate, resendOffer, withdrawOffer } from "./replication.ts";
 import type { Leader, Server } from "./state.ts";
@@ -89,10 +88,10 @@ export function tickLeader(server: Server, leader: Leader): void {
 }
 
 /** Returns the tick of the follower's next heartbeat, which is early if it lacks the commit index. */
-function heartbeatTick({ commitIndex, options, log }: Server, progress: Progress): number {
+function heartbeatTick({ commitIndex, options }: Server, progress: Progress): number {
   const { state, sentTick, sentCommitIndex, nextIndex } = progress;
   const lacksCommit = state === "replicate" && sentCommitIndex < commitIndex && sentCommitIndex + 1 < nextIndex;
-  const ticks = heartbeatInterval(options, progress, log.lastIndex);
+  const ticks = options.heartbeatTicks;
   return sentTick + (lacksCommit ? Math.min(options.commitTicks, ticks) : ticks);
 }
 
@@ -100,12 +99,12 @@ function heartbeatTick({ commitIndex, options, log }: Server, progress: Progress
  * Returns the tick of the next out-of-band heartbeat, or infinity if none is needed. Voters also get them as keep-alives, so
  * that the connection stays open. Opening it takes several round trips, for which the lease leaves no time on a distant link.
  */
-function nextAheadTick({ options, log, voters }: Server, id: NodeId, progress: Progress): number {
+function nextAheadTick({ options, voters }: Server, id: NodeId, progress: Progress): number {
   const isKeptOpen = progress.state === "replicate" && voters.includes(id);
-  const keepAliveTick = isKeptOpen ? progress.sentAheadTick + options.quietHeartbeatTicks : Number.POSITIVE_INFINITY;
+  const keepAliveTick = isKeptOpen ? progress.sentAheadTick + options.keepAliveTicks : Number.POSITIVE_INFINITY;
   if (progress.window.messages === 0) return keepAliveTick;
   const sinceTick = Math.max(progress.inFlightSinceTick, progress.sentAheadTick);
-  return Math.min(keepAliveTick, sinceTick + heartbeatInterval(options, progress, log.lastIndex));
+  return Math.min(keepAliveTick, sinceTick + options.heartbeatTicks);
 }
 
 /** Returns how many ticks a leader can take in one step without delaying anything that is due. */
@@ -173,12 +172,6 @@ function addDiskLag(server: Server, leader: Leader, ticks: number, isCheckpointi
   return counts ? leader.diskLag.ticks : 0;
 }
 
-/** Notes that a follower's connection has closed, so that a quiet replica is not left waiting for its next heartbeat when it returns. */
-export function followerGone({ role }: Server, id: NodeId): void {
-  const progress = role.name === "leader" ? role.progress.get(id) : undefined;
-  if (progress !== undefined) progress.isDisconnected = true;
-}
-
 /** Handles the result of AppendEntries: updates nextIndex and matchIndex (Figure 2, Rules for Servers, Leaders). */
 export function receiveAppendEntriesResponse(server: Server, message: AppendEntriesResponse): void {
   const leader = server.role;
@@ -186,7 +179,6 @@ export function receiveAppendEntriesResponse(server: Server, message: AppendEntr
   // The follower may have left the cluster, or this server may have lost leadership since.
   if (leader.name !== "leader" || progress === undefined) return;
   progress.contactTick = server.nowTick;
-  progress.isDisconnected = false;
   // Even a rejection acknowledges this server as leader, which is all that ReadIndex needs (thesis §6.4).
   if (message.round > progress.round) progress.round = message.round;
   let advanced = false;

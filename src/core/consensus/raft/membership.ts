@@ -3,7 +3,6 @@ import {
   assert,
   done,
   failed,
-  isOutboundAddress,
   type LogIndex,
   logIndex,
   type NodeId,
@@ -146,9 +145,6 @@ export function trackMembers(server: Server, leader: Leader): void {
     const progress = new Progress(server.log.nextIndex, server.nowTick, server.options);
     leader.progress.set(id, progress);
     heartbeat(server, leader, id);
-  }
-  for (const { id, address, voter } of server.configuration.members) {
-    if (id !== server.id) progressOf(leader, id).isQuiet = !voter && isOutboundAddress(address);
   }
 }
 

@@ -115,10 +115,6 @@ export class Progress {
   resentRound = 0;
   /** The commit index that the follower was last sent. */
   sentCommitIndex: LogIndex = logIndex(0);
-  /** Whether the follower is an outbound-only replica. See `quiet-replicas.ts`. */
-  isQuiet = false;
-  /** Whether the follower's connection has closed since its last response to AppendEntries. */
-  isDisconnected = false;
   #state: "probe" | "replicate" | "snapshot" = "probe";
   /** While set, only a heartbeat sends another probe. */
   #hasProbeInFlight = false;

@@ -41,14 +41,7 @@ import {
   type RoleName,
 } from "./interface.ts";
 import { checkInvariants } from "./invariants.ts";
-import {
-  advanceCommit,
-  diskStalled,
-  followerGone,
-  leaderTicksAtOnce,
-  receiveAppendEntriesResponse,
-  tickLeader,
-} from "./leader.ts";
+import { advanceCommit, diskStalled, leaderTicksAtOnce, receiveAppendEntriesResponse, tickLeader } from "./leader.ts";
 import { configurationAppended, requestChange } from "./membership.ts";
 import type { AppendEntries, Message } from "./messages.ts";
 import { requestRead } from "./reads.ts";
@@ -375,7 +368,6 @@ export class Raft {
         break;
       case "peer-gone":
         leaderGone(server, input.id);
-        followerGone(server, input.id);
         break;
       case "peer-sending":
         leaderSending(server, input.id);

@@ -24,7 +24,6 @@ import {
 } from "./interface.ts";
 import type { Message } from "./messages.ts";
 import type { Progress, ReadQueue, ReadQuorum } from "./progress.ts";
-import { leaderTimeoutTicks, silentTicksOf } from "./quiet-replicas.ts";
 
 interface Follower {
   readonly name: "follower";
@@ -297,7 +296,7 @@ export class Server {
     this.leader = leader;
     this.presumedLeader = leader;
     this.leaderContactTick = this.nowTick;
-    this.resetElectionTimer(leaderTimeoutTicks(this.options));
+    this.resetElectionTimer(Math.max(this.options.electionTimeoutTicks, this.options.leaderTimeoutTicksMin));
   }
 
   /** Starts the next election after `delayTicks` at the latest. */
@@ -382,8 +381,8 @@ export function statusOf(server: Server): RaftStatus {
       nextIndex: progress.nextIndex,
       windowMessages: progress.window.messages,
       windowBytes: progress.window.bytes,
-      silentTicks: silentTicksOf(server.options, progress, nowTick),
-      isSilent: silentTicksOf(server.options, progress, nowTick) > server.options.electionTimeoutTicks,
+      silentTicks: nowTick - progress.contactTick,
+      isSilent: nowTick - progress.contactTick > server.options.electionTimeoutTicks,
     })),
   };
 }

@@ -1,4 +1,4 @@
-import { isBytes, outboundAddress, present } from "../../base/mod.ts";
+import { isBytes, portlessAddress, present } from "../../base/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
 import {
   type CallName,
@@ -129,7 +129,7 @@ export class GuestConnection implements PeerSocketEvents {
   /** Begins to serve calls, which come from a node with this name whatever the guest says. */
   admit({ name, database }: GuestWelcome, bodyBytesMax: number, handler: CallHandler): void {
     const counting: CallHandler = { ...handler, called: (_, call) => this.#called(handler, call) };
-    const from = { id: name, address: outboundAddress(name) };
+    const from = { id: name, address: portlessAddress(name) };
     this.#server = new CallServer(this.#connection, from, counting, bodyBytesMax);
     this.#connection.allowFrames(frameBytesMax);
     this.#connection.write(encodeAdmission({ type: "welcome", name, database }));

@@ -9,8 +9,6 @@ import { clusterError, otherDataDirText, type Peer } from "./handshake.ts";
 import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection.ts";
 import type { EntryPayload } from "./raft-link.ts";
 import { expandedBytesMax } from "./shared-compressor.ts";
-import type { Tunnel } from "./tunnel.ts";
-import type { Tunnels } from "./tunnels.ts";
 
 /** Messages are dropped while this much waits for decompression. It is more than Raft's window. */
 const queuedBytesMax = 16 * 1024 * 1024;
@@ -19,8 +17,6 @@ interface InboundEvents extends CallHandler {
   readonly id: NodeId;
   /** Undefined until the data directory is open. */
   readonly dataDirId: string | undefined;
-  /** Null for a connection that is itself inside a tunnel. */
-  readonly tunnels: Tunnels | null;
   readonly compression: Compression;
   clusterId(): string | null;
   greeted(inbound: InboundConnection, peer: Peer): void;
@@ -28,14 +24,13 @@ interface InboundEvents extends CallHandler {
   ended(inbound: InboundConnection, ending: Ending): void;
 }
 
-/** A connection accepted from a peer. It carries Raft messages, calls or a tunnel. */
+/** A connection accepted from a peer. It carries Raft messages or calls. */
 export class InboundConnection implements ConnectionEvents {
   readonly remoteAddress: string;
   readonly #events: InboundEvents;
   readonly #queue = new FrameQueue();
   #connection: PeerConnection | null = null;
   #server: CallServer | null = null;
-  #tunnel: Tunnel | null = null;
 
   constructor(remoteAddress: string, events: InboundEvents) {
     this.remoteAddress = remoteAddress;
@@ -59,11 +54,6 @@ export class InboundConnection implements ConnectionEvents {
   connected(peer: Peer): void {
     if (peer.lane === "call" && this.#connection !== null) {
       this.#server = new CallServer(this.#connection, peer.from, this.#events);
-    }
-    if (peer.lane === "tunnel" && this.#connection !== null) {
-      const { tunnels } = this.#events;
-      if (tunnels === null) this.#connection.end({ reason: "a tunnel inside a tunnel", type: "malformed" });
-      else this.#tunnel = tunnels.opened(this.#connection, peer);
     }
     this.#events.greeted(this, peer);
   }
@@ -90,7 +80,6 @@ export class InboundConnection implements ConnectionEvents {
     const fault = peer === null ? null : clusterError(this.#events.clusterId(), peer.lane, peer.clusterId);
     if (fault !== null) return fault.reason;
     if (this.#server !== null) return this.#server.frame(head, tail);
-    if (this.#tunnel !== null) return this.#tunnel.frame(head, tail);
     const decoded = decodeMessage(head);
     if (!decoded.ok) return decoded.error;
     const { message, images } = decoded.value;
@@ -110,7 +99,6 @@ export class InboundConnection implements ConnectionEvents {
 
   drained(): void {
     this.#server?.drained();
-    this.#tunnel?.pump();
   }
 
   isBusy(): boolean {
@@ -119,7 +107,6 @@ export class InboundConnection implements ConnectionEvents {
 
   ended(ending: Ending): void {
     this.#server?.end(ending.reason);
-    if (this.#tunnel !== null) this.#events.tunnels?.closed(this.#tunnel, ending.reason);
     this.#events.ended(this, ending);
   }
 }

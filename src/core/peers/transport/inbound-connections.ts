@@ -1,13 +1,12 @@
-import type { NodeId } from "../../base/mod.ts";
+import { isPortless, type NodeId } from "../../base/mod.ts";
 import { isOtherDataDir, type Message } from "../../consensus/raft/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
 import type { CallName, DiallerRole, NodeAddress } from "../wire/mod.ts";
 import type { IncomingCall, OutgoingReply } from "./call-types.ts";
-import { acceptHandshake, type LocalNode, type Peer } from "./handshake.ts";
+import { acceptHandshake, type LocalNode, outboundOnlyText, type Peer } from "./handshake.ts";
 import { InboundConnection } from "./inbound-connection.ts";
 import { type ConnectionPorts, type Ending, PeerConnection } from "./peer-connection.ts";
 import type { EntryPayload } from "./raft-link.ts";
-import type { Tunnels } from "./tunnels.ts";
 
 const connectionsMax = 512;
 /** Maximum number of remembered peers, which need not be members. */
@@ -23,7 +22,6 @@ export interface MembershipClaim {
 }
 
 interface InboundHandler {
-  readonly tunnels: Tunnels;
   raft(message: Message, batch: EntryPayload | null): void;
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
   /** A peer has opened a link for its Raft messages. */
@@ -41,6 +39,8 @@ export class InboundConnections {
   readonly #open = new Set<InboundConnection>();
   /** Peers that have opened links to this node, as described in their hellos, oldest first. */
   readonly #peers = new Map<NodeId, Peer>();
+  /** The outbound-only members whose refusal has been logged. They redial for as long as they run. */
+  readonly #refusedDevices = new Set<NodeId>();
   #claim: MembershipClaim | null = null;
   #isClosed = false;
 
@@ -77,7 +77,6 @@ export class InboundConnections {
       get dataDirId() {
         return self.dataDirId;
       },
-      tunnels: socket.isTunneled === true ? null : this.#handler.tunnels,
       compression: this.#ports.compression,
       clusterId: () => self.clusterId(),
       nowMs: () => this.#ports.clock.monotonicMs(),
@@ -89,6 +88,7 @@ export class InboundConnections {
     });
     const handshake = acceptHandshake(self, {
       heard: ({ lane, clusterId, from, to }, role) => {
+        if (isPortless(from.address)) this.#logDevice(from.id);
         if (lane !== "raft" || clusterId === null || to?.id !== self.id) return;
         this.#claim = { clusterId, by: from, role };
         this.#handler.claimed(this.#claim);
@@ -132,6 +132,12 @@ export class InboundConnections {
     silent.end("too many connections");
   }
 
+  #logDevice(id: NodeId): void {
+    if (this.#refusedDevices.has(id) || this.#refusedDevices.size >= peersMax) return;
+    this.#refusedDevices.add(id);
+    this.#handler.log(`refused node ${id}, because this node ${outboundOnlyText}`);
+  }
+
   #greeted(inbound: InboundConnection, peer: Peer): void {
     const { lane, from } = peer;
     if (lane !== "raft") return;
@@ -152,7 +158,7 @@ export class InboundConnections {
   #ended(inbound: InboundConnection, { reason, type }: Ending): void {
     const { peer, remoteAddress } = inbound;
     this.#open.delete(inbound);
-    if (type === "lost" || this.#isClosed) return;
+    if (type === "lost" || reason === outboundOnlyText || this.#isClosed) return;
     const who = peer === null ? remoteAddress : `node ${peer.from.id} at ${remoteAddress}`;
     this.#handler.log(`connection from ${who} closed: ${reason}`);
   }

@@ -74,8 +74,7 @@ interface MonitorParts {
  * cut a batch short.
  *
  * A cancellation is not in the log, because the writer may be what is stuck. So if the leader fails before the error has reached its
- * recipient, a client can still repeat the request on the next leader, and so can a queue, or a follower that can't be asked, such as an
- * outbound-only replica.
+ * recipient, a client can still repeat the request on the next leader, and so can a queue, or a follower that can't be asked.
  */
 export class ActivityMonitor implements LocalActivity {
   readonly #parts: MonitorParts;

@@ -6,7 +6,7 @@
  * The timeouts measure silence, so a member behind a slow link takes as long as its answer needs. Before its first reply, such a member
  * can't be told from an absent one. An absent member therefore gets the full wait once, and a short one until it replies again.
  */
-import { isBytes, isOutboundAddress, protocolTexts, unreachable } from "../../base/mod.ts";
+import { isBytes, protocolTexts, unreachable } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import {
@@ -58,7 +58,7 @@ interface Answers {
 }
 
 interface Silence {
-  readonly status: "unsupported" | "unreachable" | "skipped";
+  readonly status: "unsupported" | "unreachable";
   readonly error: string;
   /** True if the member may have acted on the question. */
   readonly mayHaveArrived?: boolean;
@@ -186,8 +186,6 @@ export class ClusterWorkload {
     const { cluster, network } = this.#host;
     if (id === cluster.id)
       return { id, status: "ok", answer: (await this.#answerHere(question, caller)) as Answers[Q["type"]] };
-    // Its link may be metered, and a device in the field should not see an administrator's credentials.
-    if (isOutboundAddress(address)) return { id, status: "skipped", error: "ask an outbound-only replica directly" };
     const askMsMax = this.#absent.has(id) ? absentMsMax : silenceMsMax;
     const timeoutMs = question.type === "end" ? endMsMax : askMsMax;
     const result = await network.call(

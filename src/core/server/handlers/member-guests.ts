@@ -1,5 +1,4 @@
 /** Each node knows only the guests that it serves, so `/nodes?guests` asks every member. One that doesn't tell is never shown as having none. */
-import { isOutboundAddress } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { readJsonBody } from "../../peers/transport/mod.ts";
 import type { GuestList, GuestRow, LocalGuests, NodeReport } from "../../service/mod.ts";
@@ -18,8 +17,6 @@ export async function guestsOf(
 ): Promise<GuestList> {
   if (host.cluster.isGuest) return { status: "unreachable", error: "a guest can't list guests: ask the hub" };
   if (id === host.cluster.id) return { status: "ok", rows: guests.list() };
-  // Its link may be metered.
-  if (isOutboundAddress(addr)) return { status: "skipped", error: "ask an outbound-only replica directly" };
   if (!probe.reachable) return { status: "unreachable", error: probe.error };
   const result = await host.network.call(addr, "guests", {}, { timeoutMs, isTransfer: true });
   if (result.type !== "answered") {

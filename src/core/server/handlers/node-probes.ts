@@ -1,4 +1,4 @@
-import { build, isOutboundAddress, nodeId } from "../../base/mod.ts";
+import { build, nodeId } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { FullLeader } from "../../cluster/membership/mod.ts";
 import type { NodeAddress, NodeMeta } from "../../peers/wire/mod.ts";
@@ -35,11 +35,6 @@ export class NodeProbes {
   readonly #closing: AbortSignal;
   /** A node that removed itself never received that entry, so its log wrongly lists it until it has caught up once. */
   #mayHaveLeft: boolean;
-  /**
-   * The answer that came through each tunnel. Every client polls `/nodes`, which would be costly on a metered link, and the tunnel's own
-   * keepalives already show that the replica is there.
-   */
-  readonly #tunnelAnswers = new WeakMap<object, Answer>();
 
   constructor(host: NodeHost, fullLeader: FullLeader, clock: Clock, timers: Timers, closing: AbortSignal) {
     this.#host = host;
@@ -69,17 +64,14 @@ export class NodeProbes {
   }
 
   async #report({ id, address }: NodeAddress, voter: boolean, call: ProbeCall): Promise<NodeReport> {
-    const tunnel = this.#host.network.tunnelFrom(address);
-    const answer = (tunnel && this.#tunnelAnswers.get(tunnel)) ?? (await this.#ask({ id, address }, call));
-    if (tunnel !== undefined && answer.type === "meta") this.#tunnelAnswers.set(tunnel, answer);
-    const { shown, isGuest } = this.#host.cluster;
+    const answer = await this.#ask({ id, address }, call);
+    const { shown } = this.#host.cluster;
     // An unreachable node is not reported as the leader.
     const leader = answer.type === "meta" && shown.leader?.id === id;
     const about = { id, addr: address, voter, leader };
     if (answer.type === "silent") return { ...about, probe: { reachable: false, error: answer.reason } };
     const { meta, roundTripNs } = answer;
-    const apiUrl = isOutboundAddress(address) && !isGuest ? null : meta.apiUrl;
-    return { ...about, probe: { reachable: true, apiUrl, version: meta.version, roundTripNs } };
+    return { ...about, probe: { reachable: true, apiUrl: meta.apiUrl, version: meta.version, roundTripNs } };
   }
 
   async readiness({ sync, timeoutMs, retries }: ReadinessCall): Promise<Readiness> {

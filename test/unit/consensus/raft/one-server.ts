@@ -4,7 +4,6 @@ import {
   logIndex,
   type NodeId,
   nodeId,
-  outboundAddress,
   type Term,
   term,
 } from "../../../../src/core/base/mod.ts";
@@ -42,7 +41,6 @@ type Content<M> = M extends Message ? Omit<M, "from" | "to" | "term"> : never;
 export interface Found {
   readonly voters?: readonly NodeId[];
   readonly nonVoters?: readonly NodeId[];
-  readonly outboundOnly?: readonly NodeId[];
   readonly term?: number;
   readonly votedFor?: NodeId | null;
   /** Term of each entry, from index 1 on. */
@@ -72,8 +70,7 @@ export class OneServer {
   constructor(found: Found = {}) {
     const voters = (found.voters ?? [s1, s2, s3]).map((id) => ({ id, address: "", voter: true }));
     const others = (found.nonVoters ?? []).map((id) => ({ id, address: "", voter: false }));
-    const quiet = (found.outboundOnly ?? []).map((id) => ({ id, address: outboundAddress(id), voter: false }));
-    const built = configuration([...voters, ...others, ...quiet]);
+    const built = configuration([...voters, ...others]);
     assert(built.ok, "a configuration");
     const first: IndexedConfiguration = { index: logIndex(0), configuration: built.value };
     const { runs, bytes } = rangeOfTerms(1, found.log ?? []);
