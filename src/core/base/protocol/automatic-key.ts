@@ -6,13 +6,13 @@
  *     slot    "quolite-at-", random (24), `renewalMark` (8)
  *     ticket  history (8), index (14), 1 if the call is resumed and otherwise 0
  *
- * Clients up to 0.4.0 have random digits in place of the mark, and those of 0.3.0 have no ticket. On a node, a key begins with "0:", which
- * stands for no user. For a lease's grant, the node appends a line break and the number of the try.
+ * A client that has got no ticket sends the slot alone. On a node, a key begins with "0:", which stands for no user. For a lease's grant,
+ * the node appends a line break and the number of the try.
  */
 
-/** Ends the random part of an automatic key whose client can renew a ticket. Other clients get the responses of 0.4.0. */
+/** A leader of 0.8.0 renews only the tickets of slots that end with these digits. */
 export const renewalMark = "7e4e3ab1";
-/** Begins the key with which such a client asks for a ticket. */
+/** Begins the key with which a client asks for a ticket. */
 export const ticketSlot: string = `quolite-at-${renewalMark.padStart(32, "0")}`;
 const slotLength = 43;
 const ticketLength = 23;
@@ -38,10 +38,7 @@ export interface AutomaticKey {
   readonly seq: number;
   /** The first 16 of the slot's random digits, by which nodes tell keys apart. */
   readonly random: string;
-  /** Null for a client of 0.3.0. */
   readonly ticket: KeyTicket | null;
-  /** Whether the client understands the offer of a new ticket. */
-  readonly canRenew: boolean;
   readonly isTicketRequest: boolean;
 }
 
@@ -86,7 +83,6 @@ export function parseAutomaticKey(key: string, seq: number | null): AutomaticKey
     seq,
     random,
     ticket,
-    canRenew: key.startsWith(renewalMark, "0:".length + slotLength - renewalMark.length),
     isTicketRequest: ticket !== null && random === "0000000000000000",
   };
 }
@@ -96,15 +92,14 @@ export function parseAutomaticKey(key: string, seq: number | null): AutomaticKey
  * resumed without changing its length, which counts for the request's digest.
  */
 export function resumedKey(key: string): readonly [key: string, seq: number] | null {
-  const [, slot, ticket, seq] = /^(quolite-(?:at-)?[\da-f]{32})(?:([\da-f]{22})0)?#(\d{1,16})$/.exec(key) ?? [];
+  const [, slot, ticket, seq] = /^(quolite-at-[\da-f]{32})(?:([\da-f]{22})0)?#(\d{1,16})$/.exec(key) ?? [];
   return slot === undefined ? null : [ticket === undefined ? slot : `${slot}${ticket}1`, Number(seq)];
 }
 
 /** The leader's answer to a request for a ticket. */
 interface TicketAnswer {
-  /** The leader's Unix time in microseconds, which a leader of 0.3.0 expects as a write's number. */
+  /** The leader's Unix time in microseconds, from which the client numbers its writes. */
   readonly seq: number;
-  /** Empty if the leader is of 0.3.0. */
   readonly ticket: string;
   /** Whether any later leader would renew the ticket. */
   readonly lasts: boolean;
@@ -113,9 +108,9 @@ interface TicketAnswer {
 export const formatTicketAnswer = ({ seq, ticket, lasts }: TicketAnswer): string =>
   JSON.stringify({ seq, ticket, lasts: lasts || undefined });
 
-/** Also reads the refusal in which a leader of 0.3.0 names its time. Returns null for any other text. */
+/** Returns null for any other text, such as an error. */
 export function parseTicketAnswer(text: string): TicketAnswer | null {
-  const match = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+)(","lasts)?)?/.exec(text);
+  const match = /"seq":(\d+),"ticket":"(\w+)(","lasts)?/.exec(text);
   return match && { seq: Number(match[1]), ticket: match[2] ?? "", lasts: match[3] !== undefined };
 }
 

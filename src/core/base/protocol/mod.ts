@@ -9,7 +9,6 @@ export const noWrites = "this node accepts no writes";
 export const noSuchToken = "no such token";
 export const notDumped = "can't dump the table";
 export const tooManyLeases = "too many leases";
-export const wrongClock = "expected a sequence number close to ";
 export const notLeader = "not leader";
 export const staleRead = "stale read";
 export const noLeader = "leader not found";

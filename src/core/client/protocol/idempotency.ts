@@ -3,15 +3,15 @@ import { formatSlot, parseOffer, parseTicketAnswer, slotOf, ticketRequestKey } f
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type IdempotencyKey = readonly [key: string, seq?: number];
 
-/** Wraps a JSON body. Nodes that don't know keys refuse the result, whereas they would ignore a header. */
+/** Wraps a JSON body. A server that doesn't know keys, such as rqlite, refuses the result, whereas it would ignore a header. */
 export const withKey = (idempotencyKey: IdempotencyKey, body: string): string =>
   `{"once":${JSON.stringify(idempotencyKey)},"request":${body}}`;
 
-/** The query parameter with the key of an import, whose body is the file. Nodes that don't know it ignore it. */
+/** The query parameter with the key of an import, whose body is the file. */
 export const keyParameter = (idempotencyKey: IdempotencyKey): string =>
   `once=${encodeURIComponent(JSON.stringify(idempotencyKey))}`;
 
-/** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
+/** Asks for a ticket. The statement is incomplete, so that the request can never change anything. */
 const ticketKey: IdempotencyKey = [ticketRequestKey, Number.MAX_SAFE_INTEGER];
 export const ticketSql = "INSERT";
 const ticketBody = '["INSERT"]';
@@ -33,7 +33,7 @@ export class KeySlots {
   readonly #randomHex: () => string;
   readonly #clock: Clock;
   #free: IdempotencyKey[] = [];
-  /** How far the leader's clock is ahead of ours. A leader of 0.3.0 expects its time as a write's number. */
+  /** How far the leader's clock is ahead of ours. Writes are numbered by the leader's time. */
   #offsetUs = 0;
   #ticket = "";
   #ticketSinceMs = Number.NEGATIVE_INFINITY;

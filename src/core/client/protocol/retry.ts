@@ -112,7 +112,7 @@ export function recordFailover(call: CallState, { type, reason }: Unanswered, no
 }
 
 export interface RetryFacts extends Readonly<CallState> {
-  /** Whether the last attempt had the key, which an old node doesn't get. */
+  /** Whether the last attempt had the key, which is left out after `IDEMPOTENCY_UNSUPPORTED`. */
   readonly hasKey: boolean;
   readonly hasTriedAll: boolean;
   readonly isClosed: boolean;

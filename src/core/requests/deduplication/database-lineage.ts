@@ -23,7 +23,7 @@ import {
   subjects,
   type WriteRecord,
 } from "../../storage/log/mod.ts";
-import type { ClockFacts, TicketFacts } from "./automatic-key-rules.ts";
+import type { WriteFacts } from "./automatic-key-rules.ts";
 import type { KeySubjects } from "./key-subjects.ts";
 import type { Item, ReceiptTable } from "./receipt-table.ts";
 
@@ -37,8 +37,7 @@ interface Lookup {
 }
 
 export interface Evidence
-  extends Pick<TicketFacts, "forgottenIndex" | "completeMs" | "hasRun" | "isHiddenByLoad">,
-    Pick<ClockFacts, "forgottenSeq" | "hasNewestReceipt"> {
+  extends Pick<WriteFacts, "forgottenIndex" | "forgottenSeq" | "completeMs" | "hasRun" | "isHiddenByLoad"> {
   /** The receipt that keeps the write from running again, if it is a repetition. */
   readonly known: WriteRecord | undefined;
 }
@@ -55,7 +54,6 @@ export function evidenceFor(
   const runs = itemsAbout(table, scope, hashed, plain).filter((item) => rulesOut(item.record, seq));
   return {
     known: record !== undefined && isOfWrite(record) && rulesOut(record, seq) ? record : undefined,
-    hasNewestReceipt: record !== undefined && forgottenIndex === 0,
     forgottenIndex,
     forgottenSeq: table.forgottenSeq,
     completeMs: table.completeMs(forgottenIndex),

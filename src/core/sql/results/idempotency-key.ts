@@ -5,7 +5,7 @@ import { resumedKey } from "../../base/protocol/mod.ts";
 import type { Failure } from "./failure.ts";
 import type { IdempotencyKey } from "./options.ts";
 
-/** Returns a user's key. The user is "" if the client is anonymous. Embedded and older clients pass `error.key` on like any other key. */
+/** Returns a user's key. The user is "" if the client is anonymous. Embedded clients pass `error.key` on like any other key. */
 export function idempotencyKeyOf(user: string, key: string, seq: number | null): IdempotencyKey {
   const resumed = seq === null ? resumedKey(key) : null;
   if (resumed !== null && Number.isSafeInteger(resumed[1])) return idempotencyKeyOf("", ...resumed);
@@ -13,7 +13,7 @@ export function idempotencyKeyOf(user: string, key: string, seq: number | null):
 }
 
 /** Whether a client of quolite has made the key, which it uses for one call only. */
-export const isAutomatic = ({ key, seq }: IdempotencyKey): boolean => seq !== null && key.startsWith("0:quolite-");
+export const isAutomatic = ({ key, seq }: IdempotencyKey): boolean => seq !== null && key.startsWith("0:quolite-at-");
 
 /** The longest key that a client may send. */
 export const keyLengthMax = 255;

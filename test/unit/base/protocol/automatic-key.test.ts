@@ -21,11 +21,11 @@ const random = "0000000000000004";
 const slot = `0:quolite-at-${random}${"b".repeat(16)}`;
 
 test.each<[string, string, Partial<AutomaticKey>]>([
-  ["a key of 0.3.0", slot, { text: slot, random, tries: 0n, seq: 3, ticket: null, canRenew: false }],
+  ["a key without a ticket", slot, { text: slot, random, tries: 0n, seq: 3, ticket: null }],
   ["a ticket", `${slot}${ticketText}0`, { random, tries: 0n, ticket, isTicketRequest: false }],
   ["a resumed call", `${slot}${ticketText}1`, { random, tries: 0n, ticket: resumed, text: `${slot}${ticketText}0` }],
   ["a later try of a grant", `${slot}${ticketText}0\n2`, { random, tries: 2n, ticket }],
-  ["a request for a ticket", `0:${ticketRequestKey}`, { isTicketRequest: true, canRenew: true }],
+  ["a request for a ticket", `0:${ticketRequestKey}`, { isTicketRequest: true }],
 ])("parses %s", (_, key, expected) => {
   expect(parseAutomaticKey(key, 3)).toMatchObject(expected);
 });
@@ -52,16 +52,16 @@ test("a key without the prefix or a number is not automatic", () => {
   expect(parseAutomaticKey(slot, null)).toBeNull();
 });
 
-test("a key keeps the text that earlier releases read", () => {
+test("a key keeps the text that released nodes and clients read", () => {
   const ownSlot = formatSlot("0123456789abcdef0123456789abcdef");
   const key = ownSlot + formatTicket(ticket.history, ticket.index);
   expect(key).toBe(`quolite-at-0123456789abcdef012345677e4e3ab1${ticketText}0`);
   expect(slotOf(key)).toBe(ownSlot);
-  expect(parseAutomaticKey(`0:${key}`, 3)).toMatchObject({ random: "0123456789abcdef", ticket, canRenew: true });
+  expect(parseAutomaticKey(`0:${key}`, 3)).toMatchObject({ random: "0123456789abcdef", ticket });
   expect(resumedKey(`${key}#3`)).toEqual([`${ownSlot}${ticketText}1`, 3]);
 });
 
-test("an offer keeps the text that earlier releases read", () => {
+test("an offer keeps the text that released nodes and clients read", () => {
   const offer = { ticket: "abc", ageMsMax: 70 };
   expect(formatOffer(offer)).toBe("ticket abc is for writes younger than 70 ms");
   expect(parseOffer(`too old (${formatOffer(offer)})`)).toEqual(offer);
@@ -77,7 +77,7 @@ test.each([
   expect(parseTicketAnswer(text)).toEqual(answer);
 });
 
-test("a leader of 0.3.0 answers a request for a ticket with its time alone", () => {
-  expect(parseTicketAnswer("expected a sequence number close to 7")).toEqual({ seq: 7, ticket: "", lasts: false });
+test("an error is no answer to a request for a ticket", () => {
+  expect(parseTicketAnswer("no such database: acme")).toBeNull();
   expect(parseTicketAnswer("")).toBeNull();
 });

@@ -31,7 +31,7 @@ function faultyAnswer(fault: Fault, signal: AbortSignal | null | undefined): Pro
   if (fault === "no table")
     return Promise.resolve(Response.json({ code: "SQLITE_UNKNOWN", message: fault, error: fault }, { status: 500 }));
   if (fault === "stale key") {
-    const message = "expected a sequence number close to 7 for this idempotency key, found 0";
+    const message = "this idempotency key is older than the leader's receipts";
     return Promise.resolve(Response.json({ code: "IDEMPOTENCY_SEQ_STALE", message, error: message }, { status: 409 }));
   }
   if (fault === "no leader")

@@ -3,8 +3,6 @@ import { logIndex, Prng, present } from "../../../../src/core/base/mod.ts";
 import { lastLoad, lookUp, wasLoaded } from "../../../../src/core/requests/deduplication/database-lineage.ts";
 import { aheadUsMax, ReceiptTable } from "../../../../src/core/requests/deduplication/receipt-table.ts";
 import {
-  decodeKeyRecord,
-  decodeReplies,
   encodeReceipt,
   encodeReplies,
   isOfWrite,
@@ -14,7 +12,7 @@ import {
   renameRecordOf,
   scopeOf,
 } from "../../../../src/core/storage/log/mod.ts";
-import { encodeKeyRecord, recordIdOf } from "../../../../src/core/storage/log/receipt-codec.ts";
+import { recordIdOf } from "../../../../src/core/storage/log/receipt-codec.ts";
 import { logRecord } from "./logged-records.ts";
 
 const clock = { nowMs: () => 1000, monotonicMs: () => 0 };
@@ -193,20 +191,11 @@ class Tenants {
     return lookUp(table, BigInt(2 * key + 1), scopeOf(name));
   }
 
-  /** Returns a table with the saved content. 0.4.0 knows no owners, and reads only the last number of each run. */
-  reloaded(isOldRelease: boolean): ReceiptTable {
+  /** Returns a table with the saved content. */
+  reloaded(): ReceiptTable {
     const saved = this.table.save(logIndex(this.index));
-    const old = (decodeReplies(saved.replies) ?? [])
-      .filter(({ response }, at, all) => response !== null || all[at + 1]?.response !== null)
-      .map(({ forwardId, response }) => ({
-        forwardId,
-        response: response && {
-          ...response,
-          bytes: encodeKeyRecord(decodeKeyRecord(forwardId, logIndex(0), response.bytes).record),
-        },
-      }));
     const table = new ReceiptTable(clock, 100_000);
-    table.restore(isOldRelease ? { ...saved, replies: encodeReplies(old) } : saved, saved.index, saved.index);
+    table.restore(saved, saved.index, saved.index);
     return table;
   }
 }
@@ -217,7 +206,7 @@ test.for([["a"], [""], ["a", "b", "c", "d", "e", "f"]])(
     const tenants = new Tenants();
     tenants.write("quiet", 1);
     for (let round = 0; round < 20; round++) for (const name of floods) tenants.flood(name, 100);
-    for (const table of [tenants.table, tenants.reloaded(false)]) {
+    for (const table of [tenants.table, tenants.reloaded()]) {
       expect(tenants.lookUp("quiet", 1, table).record).toMatchObject({ seq: 1 });
       expect(tenants.lookUp("quiet", 2, table)).toEqual({ record: undefined, forgottenIndex: 0 });
       for (const name of floods) expect(tenants.lookUp(name, 2, table).forgottenIndex).toBeGreaterThan(1000);
@@ -241,7 +230,7 @@ test("a template that floods the receipt table doesn't affect the writes to its 
   expect(tenants.lookUp("copy", 1).forgottenIndex).toBe(2);
 });
 
-test("no write that has run counts as new after evictions, renames, restarts and changes of release", () => {
+test("no write that has run counts as new after evictions, renames and restarts", () => {
   for (let seed = 1; seed <= 6; seed++) {
     const [rng, tenants] = [new Prng(seed), new Tenants()];
     /** Each database maps a key to the index of its last write, which is also that write's number. */
@@ -256,8 +245,8 @@ test("no write that has run counts as new after evictions, renames, restarts and
       else if (choice < 95) {
         tenants.rename(`name-${step}`, database.name);
         database.name = `name-${step}`;
-      } else tenants.table = tenants.reloaded(choice === 99);
-      for (const table of step % 10 === 0 ? [tenants.table, tenants.reloaded(true)] : [tenants.table]) {
+      } else tenants.table = tenants.reloaded();
+      for (const table of step % 10 === 0 ? [tenants.table, tenants.reloaded()] : [tenants.table]) {
         const forgotten = databases.flatMap(({ name, writes }) =>
           [...writes].filter(([key, index]) => {
             const { record, forgottenIndex } = tenants.lookUp(name, key, table);
