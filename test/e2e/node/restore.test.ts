@@ -44,7 +44,7 @@ function libsqlReplica(fixture: string, change = (_file: Buffer): void => {}): {
   const dir = workspace();
   mkdirSync(join(dir, "ltx/9"), { recursive: true });
   const range = { first: txid(1), last: txid(1) };
-  const times = { timeMs: 1e12, secondOpinionMs: null, runningMs: 0 };
+  const times = { timeMs: 1e12, secondOpinionMs: null };
   const header = { ...range, ...times, pageSize, pageCount: pages.size, entry: null };
   writeFileSync(join(dir, "ltx/9/0000000000000001-0000000000000001.ltx"), writeLtx(header, pages));
   return { url: `file://${dir}`, file };

@@ -199,7 +199,6 @@ export class ShippingSession {
         pageSize,
         pageCount,
         ...time.date(change, before?.timeMs),
-        runningMs: before?.runningMs ?? 0,
         entry: { index, checksum },
       };
       const pages = (await this.#hasShrunk(snapshot, before)) ? allPages() : changed;

@@ -137,28 +137,6 @@ export function lastCheckpoint({ files, dir, hasher }: Disk): CheckpointRecord {
 }
 
 /**
- * Removes the settings and the patch from an installed snapshot's record once a checkpoint has superseded it. Older releases read that
- * record too, and could not start with either in it. No checkpoint may be running. Throws FileError.
- */
-export function retireSnapshotRecord(files: Files, dir: string, hasher: Hasher): void {
-  if (!files.exists(`${dir}/${snapshotFile}`)) return;
-  const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
-  verifyStored(slots.ok, "the snapshot record is still whole");
-  const { payload } = slots.value;
-  const snapshot = payload === null ? done(null) : decodeCheckpointRecord(payload);
-  assert(snapshot.ok, "the record was readable when the node started");
-  const { value } = snapshot;
-  if (value !== null && (value.settings !== null || dataPaths.isPatchName(value.base))) {
-    const file = RecordFile.open(files, dir, hasher);
-    assert(file.ok, "the record was whole when the node started");
-    if (value.index <= file.value.record.index)
-      slots.value.save(encodeCheckpointRecord({ ...value, settings: null, base: databaseFile }));
-    file.value.close();
-  }
-  slots.value.close();
-}
-
-/**
  * Renames the last checkpoint's image to `db.sqlite` and updates the record, resuming an interrupted attempt if
  * necessary. No thread may be reading, because threads open base files by name. Throws FileError.
  */

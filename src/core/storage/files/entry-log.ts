@@ -9,7 +9,6 @@ import {
   type EntryTable,
   entryHeaderBytes,
   type FrameIndexer,
-  hasSettings,
   isSplitEntry,
   type LogPoint,
   type MembershipEntry,
@@ -124,12 +123,7 @@ export class EntryLog {
 
   /** Returns the membership and settings that a checkpoint or snapshot at `index` must carry. */
   startAfter(index: LogIndex): StartOfLog {
-    const settings = this.settings.at(index);
-    return {
-      membership: this.memberships.at(index),
-      // Leave out settings that have all been reset, so that older releases can read the checkpoint.
-      settings: settings !== null && hasSettings(settings) ? settings : null,
-    };
+    return { membership: this.memberships.at(index), settings: this.settings.at(index) };
   }
 
   /** Reserves log space for consecutive entries with bodies of these sizes. The error means that the disk is full. */

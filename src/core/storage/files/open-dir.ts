@@ -19,7 +19,7 @@ import {
   segmentBytesMax,
 } from "../log/mod.ts";
 import { checksumOf, ensureSums, hashPages, sumsChecksum, writeSums } from "./base-sums.ts";
-import { adoptReplacement, adoptSnapshot, RecordFile, renameBase, retireSnapshotRecord } from "./checkpoint-file.ts";
+import { adoptReplacement, adoptSnapshot, RecordFile, renameBase } from "./checkpoint-file.ts";
 import { databaseFile, hardStateFile, logDir } from "./paths.ts";
 import { recoverLog } from "./recovery.ts";
 import { freeDiskSpace, withReserve } from "./reserve.ts";
@@ -83,10 +83,9 @@ function recoverDir(options: DirOptions): Verified<OpenedDir> {
   if (!files.exists(`${dir}/${databaseFile}`)) files.open(`${dir}/${databaseFile}`, "create").close();
   const sound = repairSums(files, dir, hasher, record);
   if (!sound.ok) return { ...sound, error: `${dir}: ${sound.error}` };
-  // Images written by older releases have no hash file.
+  // A stored image may lack its hash file.
   for (const { image, pageSize } of log.value.frames)
     if (image !== null) ensureSums(files, dir, hasher, image, pageSize);
-  retireSnapshotRecord(files, dir, hasher);
   files.syncDir(dir);
   return done({ record, log: log.value, hardStateSlots: slots.value, hardState: hardState.value });
 }

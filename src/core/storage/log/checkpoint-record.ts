@@ -1,5 +1,4 @@
 import {
-  dataPaths,
   done,
   failed,
   type LogIndex,
@@ -12,7 +11,7 @@ import {
 } from "../../base/mod.ts";
 import { getNatural, setNatural } from "./fields.ts";
 import type { MembershipEntry } from "./membership-entry.ts";
-import { decodeSettings, type SettingsEntry } from "./settings-entry.ts";
+import type { SettingsEntry } from "./settings-entry.ts";
 
 /** State of the database file at the last checkpoint, and the position in the log at which recovery continues. */
 export interface CheckpointRecord {
@@ -37,21 +36,14 @@ export interface CheckpointRecord {
   readonly base: string;
   /** The last membership entry up to `index`; null if there is none. */
   readonly membership: MembershipEntry | null;
-  /** The last settings entry up to `index`; null if there is none, or if it only has the initial settings. */
+  /** The last settings entry up to `index`; null if there is none. */
   readonly settings: SettingsEntry | null;
 }
 
-/** Version without membership. The payload ends with the file's name. */
-const versionWithoutMembership = 1;
-/** Version without settings, which older nodes can read. The payload ends with the membership. */
+/** Stored records of versions 3 to 5 have the same layout. */
+const version = 6;
+/** A stored record of this version has its `base` in place of `settingsIndex`, and ends with the membership. */
 const versionWithoutSettings = 2;
-const versionWithSettings = 3;
-/** Like version 3, for settings with `databases`. Older releases reject this version cleanly, instead of failing on the settings. */
-const versionWithDatabases = 4;
-/** The same for settings with `tokens`. */
-const versionWithTokens = 5;
-/** The same for a record whose `base` is a patch, which an older release would take for a whole database. */
-const versionWithPatch = 6;
 const at = {
   version: 0,
   baseBytes: 2,
@@ -71,33 +63,16 @@ const at = {
   membershipBytes: 96,
   base: 104,
 } as const;
-const baseAt = {
-  [versionWithoutMembership]: 64,
-  [versionWithoutSettings]: 80,
-  [versionWithSettings]: at.base,
-  [versionWithDatabases]: at.base,
-  [versionWithTokens]: at.base,
-  [versionWithPatch]: at.base,
-} as const;
-
-/** Returns the oldest format version that can hold the settings. */
-function versionFor(entry: SettingsEntry | null): keyof typeof baseAt {
-  if (entry === null) return versionWithoutSettings;
-  const settings = decodeSettings(entry.index, entry.body);
-  if (settings.ok && settings.value.tokens) return versionWithTokens;
-  return settings.ok && settings.value.databases ? versionWithDatabases : versionWithSettings;
-}
 
 /** Encodes the payload of a slot. */
 export function encodeCheckpointRecord(record: CheckpointRecord): Uint8Array<ArrayBuffer> {
   const base = new TextEncoder().encode(record.base);
   const { membership, settings } = record;
-  const used = dataPaths.isPatchName(record.base) ? versionWithPatch : versionFor(settings);
-  const membershipAt = baseAt[used] + base.length;
+  const membershipAt = at.base + base.length;
   const settingsAt = membershipAt + (membership?.body.length ?? 0);
   const payload = new Uint8Array(settingsAt + (settings?.body.length ?? 0));
   const view = new DataView(payload.buffer);
-  view.setUint16(at.version, used, true);
+  view.setUint16(at.version, version, true);
   view.setUint16(at.baseBytes, base.length, true);
   view.setUint32(at.pageSize, record.pageSize, true);
   view.setUint32(at.pageCount, record.pageCount, true);
@@ -108,13 +83,13 @@ export function encodeCheckpointRecord(record: CheckpointRecord): Uint8Array<Arr
   setNatural(view, at.target, record.target);
   view.setBigUint64(at.entryChecksum, record.entryChecksum, true);
   view.setBigUint64(at.checksum, record.checksum, true);
-  payload.set(base, baseAt[used]);
+  payload.set(base, at.base);
   if (membership !== null) {
     setNatural(view, at.membershipIndex, membership.index);
     setNatural(view, at.membershipTerm, membership.term);
     payload.set(membership.body, membershipAt);
   }
-  if (used >= versionWithSettings) view.setUint32(at.membershipBytes, settingsAt - membershipAt, true);
+  view.setUint32(at.membershipBytes, settingsAt - membershipAt, true);
   if (settings !== null) {
     setNatural(view, at.settingsIndex, settings.index);
     setNatural(view, at.settingsTerm, settings.term);
@@ -126,12 +101,13 @@ export function encodeCheckpointRecord(record: CheckpointRecord): Uint8Array<Arr
 /** Decodes the payload of an undamaged slot. */
 export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcome<CheckpointRecord> {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
-  const written = payload.length < baseAt[versionWithoutMembership] ? 0 : view.getUint16(at.version, true);
-  if (!isKnown(written) || payload.length < baseAt[written]) return failed("was written by a newer version");
-  const hasMembership = written !== versionWithoutMembership;
-  const baseEnd = hasMembership ? baseAt[written] + view.getUint16(at.baseBytes, true) : payload.length;
-  const membershipOutcome =
-    written >= versionWithSettings ? baseEnd + view.getUint32(at.membershipBytes, true) : payload.length;
+  const written = payload.length < at.settingsIndex ? 0 : view.getUint16(at.version, true);
+  const hasSettings = written > versionWithoutSettings;
+  const baseAt = hasSettings ? at.base : at.settingsIndex;
+  if (written < versionWithoutSettings || written > version || payload.length < baseAt)
+    return failed("was written by a newer version");
+  const baseEnd = baseAt + view.getUint16(at.baseBytes, true);
+  const membershipEnd = hasSettings ? baseEnd + view.getUint32(at.membershipBytes, true) : payload.length;
   return done({
     index: logIndex(getNatural(view, at.index)),
     term: term(getNatural(view, at.term)),
@@ -142,13 +118,11 @@ export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcom
     pageCount: view.getUint32(at.pageCount, true),
     checksum: view.getBigUint64(at.checksum, true),
     target: logIndex(getNatural(view, at.target)),
-    base: new TextDecoder().decode(payload.subarray(baseAt[written], baseEnd)),
-    membership: hasMembership ? entryOf(view, at.membershipIndex, payload.slice(baseEnd, membershipOutcome)) : null,
-    settings: written >= versionWithSettings ? entryOf(view, at.settingsIndex, payload.slice(membershipOutcome)) : null,
+    base: new TextDecoder().decode(payload.subarray(baseAt, baseEnd)),
+    membership: entryOf(view, at.membershipIndex, payload.slice(baseEnd, membershipEnd)),
+    settings: hasSettings ? entryOf(view, at.settingsIndex, payload.slice(membershipEnd)) : null,
   });
 }
-
-const isKnown = (written: number): written is keyof typeof baseAt => Object.hasOwn(baseAt, written);
 
 /** Returns the entry whose index is stored at `indexAt`, followed by its term. Null if there is none. */
 function entryOf(

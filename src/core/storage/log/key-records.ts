@@ -16,7 +16,7 @@ export type KeyRecord =
 export interface LoggedRecord {
   /** See `recordIdOf`. */
   readonly id: bigint;
-  /** The `ownerOf` its database. 0 for a rename, a load of all databases, a receipt from up to 0.4.0, and a load saved up to 0.6.0. */
+  /** The `ownerOf` its database. 0 for a rename, a load of all databases, and a stored record that names none. */
   readonly owner: number;
   readonly index: LogIndex;
   readonly record: KeyRecord;

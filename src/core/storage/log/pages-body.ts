@@ -4,11 +4,11 @@ import { aligned, alignment, getNatural, getWord, setNatural } from "./fields.ts
 import { decodeReplies, noReplies } from "./logged-replies.ts";
 
 const version = 1;
-/** Version of a body with row changes. Older releases reject it. */
+/** Version of a body with row changes. */
 const versionWithRows = 2;
 /** Version of a body with page deltas (`stored-differences.ts`). It is never sent to other nodes. */
 const versionWithDifferences = 3;
-/** The same layout in a transaction of several entries. Releases up to 0.5.0 must refuse it, because they can't replicate it. */
+/** The same layout in a transaction of several entries. */
 const versionWithSplitDifferences = 4;
 /** ID of the only database. 1 is reserved for a system database. */
 const userDatabase = 0;

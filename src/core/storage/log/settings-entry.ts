@@ -23,13 +23,12 @@ export interface ClusterSettings {
   readonly capture: { readonly since: LogIndex } | null;
   /** Null: no leader has sent changes to a webhook. */
   readonly webhook: WebhookPosition | null;
-  /** Set permanently once the cluster may have named databases. Older releases must reject it, as they would ignore the names. */
+  /** Set permanently once the cluster may have named databases. */
   readonly databases?: true;
-  /** Set permanently once the cluster may have tokens. Older releases must reject it, as they would neither know nor protect them. */
+  /** Set permanently once the cluster may have tokens. */
   readonly tokens?: true;
-  /** Each node erases from its files what was dropped before this entry. Nodes of earlier releases ignore it. */
+  /** Each node erases from its files what was dropped before this entry. */
   readonly erasure?: LogIndex;
-  /** Nodes of earlier releases ignore it. */
   readonly foreignKeysOff?: ForeignKeysOff;
   /** The cluster's `-fk`. Absent until a voter has had that flag. */
   readonly foreignKeysFlag?: boolean;
@@ -43,7 +42,7 @@ export interface ForeignKeysOff {
   readonly databases: readonly string[] | null;
   /** Unix time at which the last of these PRAGMAs expires. */
   readonly untilMs: number;
-  /** For each database, who sent the PRAGMA and how far the migration is. Missing if there was no room, or if 0.2.0 wrote the entry. */
+  /** For each database, who sent the PRAGMA and how far the migration is. It may be missing, for example for lack of room. */
   readonly states?: readonly string[];
 }
 
@@ -117,12 +116,6 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
   const settings = decodeSettings(index, body);
   assert(settings.ok, "a settings entry is verified before it is stored");
   return settings.value;
-}
-
-/** Whether the entry differs from a new cluster's settings. If not, nodes of older releases can take part again. */
-export function hasSettings(entry: SettingsEntry): boolean {
-  const { capture, webhook, ...optional } = settingsOf(entry);
-  return capture !== null || webhook !== null || Object.keys(optional).length > 0;
 }
 
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */

@@ -14,8 +14,7 @@ export interface Truncation {
 }
 
 /**
- * The newest segment with a header on disk, which is recorded while no truncation is in progress. Earlier releases ignore it, and
- * reset it to segment 0 (unknown) when they truncate the log, so it never names a segment that they have deleted.
+ * The newest segment with a header on disk, which is recorded while no truncation is in progress. Segment 0 means unknown.
  *
  * A log that has lost its newest segment would look complete, so each segment's ID and size are recorded after its first sync.
  */

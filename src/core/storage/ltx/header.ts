@@ -52,8 +52,6 @@ export interface LtxHeader extends TxidRange, LtxTimes {
   readonly pageSize: number;
   /** Number of pages in the database after this file. */
   readonly pageCount: number;
-  /** How long leaders of version 0.4.0 have shipped there. They delete files by it, so later versions pass it on unchanged. */
-  readonly runningMs: number;
   /** Null in all levels but 0. Files by Litestream have a meaningless one or none. */
   readonly entry: EntryMark | null;
 }
@@ -86,7 +84,7 @@ const at = {
   entryIndex: 72,
   // Litestream writes zeros from here on, and ignores what it finds.
   secondOpinionMs: 80,
-  runningMs: 88,
+  // Bytes 88 to 95 are reserved, because stored files may have a number there.
 } as const;
 
 const isPageSize = (value: number): boolean => value >= 512 && value <= 65_536 && (value & (value - 1)) === 0;
@@ -105,7 +103,6 @@ export function encodeLtxHeader(header: LtxHeader): Uint8Array<ArrayBuffer> {
   view.setBigUint64(at.lastTxid, BigInt(last));
   view.setBigUint64(at.timeMs, BigInt(timeMs));
   view.setBigUint64(at.secondOpinionMs, BigInt(header.secondOpinionMs ?? 0));
-  view.setBigUint64(at.runningMs, BigInt(header.runningMs));
   if (entry === null) return bytes;
   view.setBigUint64(at.walPosition, BigInt(walPosition));
   view.setBigUint64(at.entryChecksum, entry.checksum);
@@ -129,6 +126,6 @@ export function parseLtxHeader(bytes: Uint8Array): Outcome<FoundHeader> {
   const isMarked = natural(at.walPosition) === walPosition && natural(at.walBytes) === 0 && Number.isSafeInteger(index);
   const entry = isMarked ? { index: logIndex(index), checksum: view.getBigUint64(at.entryChecksum) } : null;
   const hasDatabaseChecksums = (flags & noDatabaseChecksums) === 0;
-  const times = { timeMs, secondOpinionMs: natural(at.secondOpinionMs) || null, runningMs: natural(at.runningMs) };
+  const times = { timeMs, secondOpinionMs: natural(at.secondOpinionMs) || null };
   return done({ pageSize, pageCount, first: txid(first), last: txid(last), ...times, entry, hasDatabaseChecksums });
 }

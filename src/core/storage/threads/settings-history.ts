@@ -1,10 +1,8 @@
 import type { LogIndex } from "../../base/mod.ts";
-import { type ClusterSettings, firstSettings, hasSettings, type SettingsEntry, settingsOf } from "../log/mod.ts";
+import { type ClusterSettings, firstSettings, type SettingsEntry, settingsOf } from "../log/mod.ts";
 
 /** The cluster's settings according to this node's log. */
 export class SettingsHistory {
-  /** The newest committed settings entry. Null if the log has none, in which case the initial settings apply. */
-  #committed: SettingsEntry | null = null;
   #current = firstSettings;
   /** Entries that are not committed yet, ascending. */
   #ahead: readonly SettingsEntry[];
@@ -28,12 +26,7 @@ export class SettingsHistory {
     return entry === undefined ? this.#current : settingsOf(entry);
   }
 
-  /** Whether nodes that replicate this log must support settings entries. Uncommitted entries count. */
-  get isUsed(): boolean {
-    return this.#committed !== null || this.#ahead.length > 0;
-  }
-
-  /** Whether nodes that replicate this log must support named databases. Uncommitted entries count. */
+  /** Whether named databases are enabled. Uncommitted entries count. */
   get mayHaveDatabases(): boolean {
     return this.#current.databases ?? this.#ahead.some((entry) => settingsOf(entry).databases);
   }
@@ -83,14 +76,7 @@ export class SettingsHistory {
     this.#set(settings);
   }
 
-  /** Called when the log is compacted through `index`. An entry that only resets all settings is then forgotten. */
-  dropThrough(index: LogIndex): void {
-    const committed = this.#committed;
-    if (committed !== null && committed.index <= index && !hasSettings(committed)) this.#committed = null;
-  }
-
   #set(committed: SettingsEntry | null): void {
-    this.#committed = committed;
     this.#current = committed === null ? firstSettings : settingsOf(committed);
     for (const watcher of [...this.#watchers]) watcher();
   }

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { generateHybridIdentity, generateIdentity, identityToRecipient } from "age-encryption";
+import { generateHybridIdentity, generateX25519Identity, identityToRecipient } from "age-encryption";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
@@ -16,9 +16,9 @@ import { txid } from "../../../../src/core/storage/ltx/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { MemoryStore } from "../log/memory-store.ts";
 
-const secret = await generateIdentity();
+const secret = await generateX25519Identity();
 const key = await identityToRecipient(secret);
-const otherKey = await identityToRecipient(await generateIdentity());
+const otherKey = await identityToRecipient(await generateX25519Identity());
 
 async function recipientsOf(text: string) {
   const parsed = await Recipients.parse(text);
@@ -147,7 +147,6 @@ test.each([0, 3, 16_384, 16_385])(
       pageCount: 40_000,
       timeMs: 7,
       secondOpinionMs: null,
-      runningMs: 0,
       entry: null,
     };
     const pages = new PageSet();

@@ -153,7 +153,6 @@ function put(harness: ReplicaHarness, level: number, header: Partial<LtxHeader>,
     last: txid(1),
     timeMs: 1,
     secondOpinionMs: null,
-    runningMs: 0,
     entry: null,
     ...header,
   };

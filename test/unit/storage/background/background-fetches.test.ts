@@ -10,9 +10,7 @@ import {
   type Storage,
   stageReplacement,
 } from "../../../../src/core/storage/files/mod.ts";
-import { SlotFile } from "../../../../src/core/storage/files/slot-file.ts";
 import { InspectedDir } from "../../../../src/core/storage/inspection/mod.ts";
-import { SlotKind } from "../../../../src/core/storage/log/mod.ts";
 import { encodePageChunk, pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { type FromBackground, ImageNames } from "../../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
@@ -169,17 +167,6 @@ test("a stop right after a snapshot leaves its state in db.sqlite", () => {
   node.storage.close();
   expect(Buffer.compare(node.files.bytes(`${dir}/db.sqlite`), Buffer.concat(next.pages))).toBe(0);
   expect(differenceAtEnd(node.files, mustOpen(openStorage(node.files, segmentBytes)), next)).toBeNull();
-});
-
-test.for(["checkpoint", "start"])("an older release can read the snapshot's record again after the next %s", (step) => {
-  const node = follower();
-  const formatVersion = (): number | undefined =>
-    SlotFile.read(node.files, `${dir}/snapshot`, SlotKind.snapshot, hasher)?.[0];
-  node.storage.installSnapshot(start, node.fetch(changed(old, [9])));
-  expect(formatVersion()).toBe(6);
-  if (step === "checkpoint") node.checkpoint();
-  else mustOpen(openStorage(node.files, segmentBytes));
-  expect(formatVersion()).toBe(2);
 });
 
 describe("a power cut at any step leaves the old state or the new one, and the next start needs no room", () => {

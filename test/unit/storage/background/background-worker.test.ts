@@ -237,7 +237,6 @@ test("the background thread encodes an LTX file for a backup replica in chunks",
     pageCount: 2,
     timeMs: 1,
     secondOpinionMs: null,
-    runningMs: 0,
     entry: null,
   };
   const reader = new LtxReader(await createHasher());

@@ -6,8 +6,7 @@ import { SnapshotFetch } from "../../../../src/core/storage/background/snapshot-
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { FilePages } from "../../../../src/core/storage/files/file-pages.ts";
 import type { CheckedImage } from "../../../../src/core/storage/files/mod.ts";
-import { SlotFile } from "../../../../src/core/storage/files/slot-file.ts";
-import { encodeSettings, firstSettings, SlotKind } from "../../../../src/core/storage/log/mod.ts";
+import { encodeSettings, firstSettings } from "../../../../src/core/storage/log/mod.ts";
 import { encodePageChunk, pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { ImageNames } from "../../../../src/core/storage/work/file-names.ts";
 import type { FaultyFiles } from "../../../support/faulty-files.ts";
@@ -59,9 +58,6 @@ test("installing a snapshot replaces the database and the log, while pinned read
   expect(files.list(`${dir}/log`).filter((name) => name.endsWith(".log")).length).toBe(1);
   storage.close();
   expect(files.list(dir)).toEqual(["checkpoint", "db.sqlite", "db.sums", "hard-state", "snapshot", "truncation"]);
-  // Nodes of version 0.1 read this file, too, and know no settings.
-  const left = SlotFile.open(files, dir, "snapshot", SlotKind.snapshot, hasher);
-  expect(left.ok && left.value.payload?.[0]).toBe(2);
   const again = mustOpen(openStorage(files, segmentBytes, 6));
   expect([again.lastIndex, again.checkpointIndex, again.cut]).toEqual([next.index, snapshot.index, null]);
   expect(again.describeLog()).toMatchObject(start);

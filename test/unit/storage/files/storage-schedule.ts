@@ -4,7 +4,7 @@ import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts"
 import type { PageVersions } from "../../../../src/core/storage/files/page-versions.ts";
 import type { SnapshotPages } from "../../../../src/core/storage/files/snapshot-pages.ts";
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
-import { hasSettings, type MembershipEntry, type SettingsEntry } from "../../../../src/core/storage/log/mod.ts";
+import type { MembershipEntry, SettingsEntry } from "../../../../src/core/storage/log/mod.ts";
 import type { EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { ScheduledTransaction } from "./scheduled-transaction.ts";
@@ -325,14 +325,10 @@ export class StorageSchedule {
   }
 
   /** Checks entries of which the newest counts: the last one that the checkpoint contains, and all later ones. */
-  #judgeNewest(
-    written: readonly SettingsEntry[],
-    recovered: readonly SettingsEntry[],
-    isKept = (_entry: SettingsEntry): boolean => true,
-  ): void {
+  #judgeNewest(written: readonly SettingsEntry[], recovered: readonly SettingsEntry[]): void {
     const { checkpointIndex } = this.#storage;
     const inForce = written.findLast(({ index }) => index <= checkpointIndex);
-    const expected = written.filter((held) => held.index > checkpointIndex || (held === inForce && isKept(held)));
+    const expected = written.filter((held) => held.index > checkpointIndex || held === inForce);
     const text = (of: readonly SettingsEntry[]): string =>
       JSON.stringify(of.map(({ index, body }) => [index, ...body]));
     assert(text(recovered) === text(expected), `entries ${text(recovered)} instead of ${text(expected)}`);
@@ -386,8 +382,7 @@ export class StorageSchedule {
     assert(found === null, `seed ${this.#seed}, recovered at ${storage.lastIndex}: ${found}`);
     const { memberships, settings } = storage.describeLog();
     this.#judgeNewest(this.#memberships, memberships);
-    // A checkpoint omits the settings if all of them were reset.
-    this.#judgeNewest(this.#settings, settings, hasSettings);
+    this.#judgeNewest(this.#settings, settings);
     if (storage.hardState.term === 0) storage.saveHardState(firstTerm, "n1");
   }
 }

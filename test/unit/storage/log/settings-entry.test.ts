@@ -1,12 +1,11 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { logIndex, term } from "../../../../src/core/base/mod.ts";
+import { logIndex } from "../../../../src/core/base/mod.ts";
 import {
   type ClusterSettings,
   decodeSettings,
   encodeSettings,
   firstSettings,
-  hasSettings,
   settingsBytesMax,
   settingsOf,
 } from "../../../../src/core/storage/log/settings-entry.ts";
@@ -44,22 +43,11 @@ test("cluster settings keep the list of databases with foreign_keys=OFF, but dro
   expect(stored(["x".repeat(settingsBytesMax)])).toEqual({ untilMs: 7, databases: ["a"] });
 });
 
-test("a log entry that resets every cluster setting to its default counts as having no settings", () => {
-  const entry = (change: Parameters<typeof encodeSettings>[1]) => ({
-    index: logIndex(4),
-    term: term(1),
-    body: encodeSettings(firstSettings, change),
-  });
-  expect(hasSettings(entry({ capture: true }))).toBe(true);
-  expect(hasSettings(entry({ webhook: { through: logIndex(0), timeMs: 0 } }))).toBe(true);
-  expect(hasSettings(entry({ capture: false, webhook: null }))).toBe(false);
-});
-
 test("enabling named databases raises the format version of the cluster settings, and later changes keep it raised", () => {
   const [index, versionOf] = [logIndex(4), (body: Uint8Array) => JSON.parse(new TextDecoder().decode(body)).version];
   const first = settingsOf({ index, body: encodeSettings(firstSettings, { databases: true }) });
   const body = encodeSettings(first, { capture: false, webhook: null });
-  expect([hasSettings({ index, term: term(1), body }), versionOf(body)]).toEqual([true, 2]);
+  expect(versionOf(body)).toBe(2);
   expect(versionOf(encodeSettings(firstSettings, { capture: true }))).toBe(1);
 });
 
@@ -95,5 +83,4 @@ test("the settings for foreign keys survive other changes, and fit beside the la
 test("an entry with a setting for foreign keys has an expired keysOff, so that 0.8.0 keeps it", () => {
   const body = encodeSettings(firstSettings, { foreignKeysFlag: false });
   expect(JSON.parse(new TextDecoder().decode(body))).toMatchObject({ version: 1, keysOff: [0, []] });
-  expect(hasSettings({ index: logIndex(4), term: term(1), body })).toBe(true);
 });

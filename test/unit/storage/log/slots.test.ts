@@ -122,7 +122,7 @@ test("the hard state and the checkpoint record round-trip through encoding and d
   expect(decodeCheckpointRecord(new Uint8Array(80)).ok).toBe(false);
 });
 
-test("a checkpoint record without settings keeps the format that version 0.1 can read", () => {
+test("a stored checkpoint record of version 2, which has no settings, can be read", () => {
   const record = {
     index: logIndex(7),
     term: term(3),
@@ -137,8 +137,9 @@ test("a checkpoint record without settings keeps the format that version 0.1 can
     membership: { index: logIndex(1), term: term(1), body: Uint8Array.of(1, 2, 3) },
     settings: null,
   };
-  expect(Buffer.from(encodeCheckpointRecord(record)).toString("hex")).toBe(
+  const stored = Uint8Array.fromHex(
     "020009000010000009000000020000000700000000000000030000000000000000100000000000000700000000000000" +
       "010000000000000005000000000000000100000000000000010000000000000064622e73716c697465010203",
   );
+  expect(decodeCheckpointRecord(stored)).toEqual({ ok: true, value: record });
 });

@@ -16,7 +16,7 @@ import { ltxFiles, type Pages, readFixture, readLtx, replicas, writeLtx } from "
 const mark = { index: logIndex(0), checksum: 0n };
 const first: LtxHeader = {
   ...{ pageSize: 512, pageCount: 1, first: txid(1), last: txid(1), timeMs: 1_767_225_600_000, entry: mark },
-  ...{ secondOpinionMs: null, runningMs: 0 },
+  secondOpinionMs: null,
 };
 const second: LtxHeader = {
   ...{ ...first, first: txid(2), last: txid(2), timeMs: first.timeMs + 1000 },
@@ -104,7 +104,6 @@ const anyFile: fc.Arbitrary<SomeFile> = fc
       last: fc.integer({ min: from, max: 2 ** 50 }).map(txid),
       timeMs: fc.maxSafeNat(),
       secondOpinionMs: fc.option(fc.integer({ min: 1, max: 2 ** 50 })),
-      runningMs: fc.maxSafeNat(),
       entry: fc.option(fc.record({ index: fc.maxSafeNat().map(logIndex), checksum: fc.bigInt(0n, 2n ** 64n - 1n) })),
     });
     const pages = fc.tuple(

@@ -33,23 +33,7 @@ test("cluster settings take effect when their entry commits, and watchers are no
 test("a settings entry that is truncated from the log never takes effect", () => {
   const history = new SettingsHistory([], logIndex(5));
   history.logged([entry(6, { capture: true }), entry(8, { capture: false })]);
-  expect(history.isUsed).toBe(true);
   history.cut(logIndex(7));
   history.commit(logIndex(9));
   expect(history.current.capture).toEqual({ since: 6 });
-});
-
-test("cluster settings count as in use until a checkpoint covers the entry that resets them", () => {
-  const history = new SettingsHistory([], logIndex(5));
-  expect(history.isUsed).toBe(false);
-  history.logged([entry(6, { capture: true })]);
-  history.commit(logIndex(6));
-  history.dropThrough(logIndex(6));
-  expect(history.isUsed).toBe(true);
-  history.logged([entry(8, { capture: false })]);
-  history.commit(logIndex(8));
-  history.dropThrough(logIndex(7));
-  expect(history.isUsed).toBe(true);
-  history.dropThrough(logIndex(8));
-  expect(history.isUsed).toBe(false);
 });
