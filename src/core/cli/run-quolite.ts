@@ -28,7 +28,6 @@ const hints: ReadonlyMap<string, string> = new Map([
     (name) => [name, `for the command, which comes before its flags, see quolite help ${name}`] as const,
   ),
   ...Object.entries(foreign),
-  ["migrate", "to apply SQL files instead, see quolite help migrate"],
   ["init", "there is no command init, because a node creates its data directory when it first starts"],
   ["stop", "to stop a node instead, press Ctrl-C or send it SIGTERM"],
   ["dump", "to dump a database instead, write quolite sql .dump"],
@@ -56,15 +55,11 @@ export function chooseCommand(
   if (fixed !== undefined || program !== "quolite") return done({ name: fixed ?? null, args: words });
   const [first = "", ...args] = words;
   const name = commandNames.find((one) => one === first);
-  // A word alone starts the node whose data directory has that name. `migrate` alone always does, as in earlier releases.
-  const isDirectory = args.length === 0 && (name === "migrate" || exists(`${name}/lock`));
+  // A word alone starts the node whose data directory has that name.
+  const isDirectory = args.length === 0 && exists(`${name}/lock`);
   if (name !== undefined && !isDirectory) return done({ name, args });
   if (name !== undefined || !/^\w+$/.test(first) || exists(first)) return done({ name: null, args: words });
-  // Directories such as `keys` and `migrated` were accepted before there were commands of similar names, and must stay so.
-  const similar = nearest(
-    first,
-    commandNames.filter((one) => one !== "key" && one !== "migrate"),
-  );
+  const similar = nearest(first, commandNames);
   const way = Object.hasOwn(foreign, first)
     ? `${foreign[first]}.`
     : similar === null

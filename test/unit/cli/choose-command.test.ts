@@ -10,12 +10,8 @@ test("quolite treats its first argument as a subcommand, unless it stands alone 
   expect(choose("sql -p 1")).toEqual({ ok: true, value: { name: "sql", args: ["-p", "1"] } });
   expect(choose("repair -join=a:1 D", "quolite", "repair/lock")).toMatchObject({ value: { name: "repair" } });
   expect(choose("repair", "quolite", "repair/lock")).toEqual(node);
+  expect(choose("migrate")).toMatchObject({ value: { name: "migrate" } });
   for (const line of ["", "-fk help", "data", "./help"]) expect(choose(line)).toEqual(node);
-});
-
-test("the command migrate leaves data directories of the same or a similar name alone, even new ones", () => {
-  for (const line of ["migrate", "migrated", "migrat", "-fk migrate"]) expect(choose(line)).toEqual(node);
-  expect(choose("migrate steps", "quolite", "migrate/lock")).toMatchObject({ value: { name: "migrate" } });
 });
 
 test("the executable names rqlited, rqlite and rqbench each imply their subcommand", () => {
@@ -28,6 +24,7 @@ test("a misspelled subcommand gets a suggestion, unless a directory with that na
   expect(choose("repari -join=a:1")).toMatchObject({
     error: expect.stringMatching(/did you mean repair\?.* \.\/repari$/),
   });
+  expect(choose("migrat")).toMatchObject({ error: expect.stringContaining("did you mean migrate?") });
   expect(choose("start")).toMatchObject({
     error: expect.stringMatching(/^there is no command start; quolite alone runs/),
   });
@@ -36,7 +33,7 @@ test("a misspelled subcommand gets a suggestion, unless a directory with that na
   expect(choose("hepl", "rqlited")).toEqual(node);
 });
 
-test.each(["migrate", "init", "stop", "dump", "import", "console", "-fk serve", "-node-id a sql"])(
+test.each(["-fk migrate", "init", "stop", "dump", "import", "console", "-fk serve", "-node-id a sql"])(
   "quolite %s runs a node, with a hint",
   (line) => {
     const words = line.split(" ");
