@@ -1,6 +1,6 @@
 /** What runs in the cluster now. The banner and the Activity view share one poll. */
 import { computed, effect, signal } from "@preact/signals";
-import { apiUrl, pause, Refusal, sendOnce } from "../client/connection.ts";
+import { apiUrl, pause, sendOnce } from "../client/connection.ts";
 import { isVisible } from "../client/stream.ts";
 import { messageOf } from "../parts/wording.ts";
 import { address } from "../state/address.ts";
@@ -12,12 +12,6 @@ export const reportError = signal<string | null>(null);
 
 const intervalMs = computed(() => (address.value.view === "activity" ? 1000 : 3000));
 
-/** Returns why a list could not be read. The page may have failed over to a node without the route. */
-export const listErrorOf = (error: unknown): string =>
-  error instanceof Refusal && error.status === 404
-    ? "This node runs an older release, which doesn’t have this list."
-    : messageOf(error);
-
 async function poll(delayMs: number, stop: AbortSignal): Promise<void> {
   while (!stop.aborted) {
     try {
@@ -26,7 +20,7 @@ async function poll(delayMs: number, stop: AbortSignal): Promise<void> {
     } catch (error) {
       if (stop.aborted) return;
       report.value = null;
-      reportError.value = listErrorOf(error);
+      reportError.value = messageOf(error);
     }
     await pause(delayMs);
   }

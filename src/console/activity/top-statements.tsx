@@ -4,8 +4,7 @@ import type { StatementCost } from "../../core/client/protocol/mod.ts";
 import { database, sendWithRetries } from "../client/connection.ts";
 import { Button, Choice, Fault } from "../parts/controls.tsx";
 import { useLoading } from "../parts/loading.ts";
-import { clockText, counted, durationText, grouped } from "../parts/wording.ts";
-import { listErrorOf } from "./activity.ts";
+import { clockText, counted, durationText, grouped, messageOf } from "../parts/wording.ts";
 import { Entry, Gaps } from "./list-parts.tsx";
 import type { Coverage } from "./report.ts";
 
@@ -56,7 +55,7 @@ export function TopStatements(): VNode {
         )}
         <Button onClick={() => setRefreshes(refreshes + 1)}>Refresh</Button>
       </div>
-      {error !== undefined && <Fault text={listErrorOf(error)} />}
+      {error !== undefined && <Fault text={messageOf(error)} />}
       <Gaps nodes={value?.nodes ?? []} />
       {value?.statements.length === 0 && <p class="try">No statement has been recorded yet.</p>}
       <ol>

@@ -36,7 +36,7 @@ function MemberRow({ member, timeMs }: { readonly member: Member; readonly timeM
       </td>
       <td>
         {role === "leader" ? <b>{roles[role]}</b> : roles[role]}
-        {!isUp(member) && member.voter === false && " (replica)"}
+        {!isUp(member) && !member.voter && " (replica)"}
       </td>
       <td class="right wide">{known(member.index, grouped)}</td>
       <td>

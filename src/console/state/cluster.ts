@@ -11,8 +11,7 @@ import { address } from "./address.ts";
 export interface Member {
   readonly id: string;
   readonly role: "leader" | "follower" | "candidate" | "replica" | "unreachable";
-  /** Absent if the console has failed over to a node before 0.6.0. */
-  readonly voter?: boolean;
+  readonly voter: boolean;
   readonly api_url: string | null;
   readonly version: string | null;
   readonly index: number | null;
@@ -56,7 +55,7 @@ export const isUp = ({ role }: Member): boolean => role !== "unreachable";
 
 /** Returns the number of voters that may still fail. It is negative without a majority. */
 export function spareVoters({ nodes }: Cluster): number {
-  const voters = nodes.filter(({ voter, role }) => voter ?? role !== "replica");
+  const voters = nodes.filter(({ voter }) => voter);
   return voters.filter(isUp).length - Math.floor(voters.length / 2) - 1;
 }
 

@@ -8,7 +8,7 @@ export const databaseNameError = (name: string): string | null =>
 
 /**
  * Distinguishes a database from earlier and later ones with the same name. It is a random number of up to 48 bits that survives loads and
- * renames. A database created by an earlier release has 0, or a negative number once it is renamed or gets a token for guests.
+ * renames. A database that was stored without one has 0, or a negative number once it is renamed or gets a token for guests.
  */
 export type DatabaseIdentity = Brand<number, "DatabaseIdentity">;
 

@@ -5,7 +5,6 @@ import { FileError, type Files, type Logger, replaceText } from "../ports/mod.ts
 import { type LocalOperations, localSql } from "../requests/local/mod.ts";
 import { internalOptions } from "../service/mod.ts";
 
-/** A file of its own, which earlier releases ignore. */
 const markOf = ({ dataDir }: Config): string => `${dataDir}/raft/secured`;
 
 const cure = "give the node its key with -cluster-key or QUOLITE_CLUSTER_KEY";
@@ -22,7 +21,7 @@ export function markSecured(files: Files, config: Config, log: Logger): void {
 
 export const isMarkedSecured = (files: Files, config: Config): boolean => files.exists(markOf(config));
 
-/** Calls `found` once the log shows that the cluster has tokens. That covers directories without the mark, such as those of 0.2.0. */
+/** Calls `found` once the log shows that the cluster has tokens. That covers directories without the mark. */
 export function watchForTokens({ store: { settings } }: NodeHost, found: () => void): void {
   const check = (): void => {
     if (!settings.mayHaveTokens) return;

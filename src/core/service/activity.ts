@@ -49,7 +49,7 @@ export type EndOutcome =
   | { readonly type: "conflict"; readonly reason: string }
   | { readonly type: "unknown"; readonly reason: string };
 
-/** Ends the other node's half of a forwarded request. Null means that the node can't be asked at all, such as an older release. */
+/** Ends the other node's half of a forwarded request. Null means that the node can't be asked at all. */
 export type EndRemotely = (address: string, correlationId: string) => Promise<EndOutcome | null>;
 
 /** One node's activity. Neither method needs the writer or a reader. */

@@ -130,7 +130,7 @@ export interface SettingsService {
   readonly current: ClusterSettings;
   /**
    * Turns row capture on, or extends it by an hour. Resolves once it is on at this node, with the index after which changes are available.
-   * A string result is the reason for failure: a member that is too old, or no leader.
+   * A string result is the reason for failure, such as a missing leader.
    */
   keepCapturing(): Promise<{ readonly since: LogIndex } | string>;
   /** Saves the webhook's position, or removes it if null. Returns false if this node no longer leads `term` or the write failed. */

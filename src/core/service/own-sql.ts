@@ -61,7 +61,7 @@ export const internalOptions = (level: ReadLevel, options = plainOptions, timeou
 const encode = (value: unknown): Uint8Array<ArrayBuffer> => new TextEncoder().encode(JSON.stringify(value));
 const decoder = new TextDecoder();
 
-/** Runs the node's own SQL. It is encoded like a client's, so that leaders of earlier releases can run it. */
+/** Runs the node's own SQL. It is encoded like a client's, so that it is forwarded in the same way. */
 export class OwnSql {
   readonly #service: Pick<Service, "submit">;
   readonly #caller: Caller;

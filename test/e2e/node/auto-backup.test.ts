@@ -192,7 +192,7 @@ describe("scheduled backups on an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
   });
 
-  test("an idle leader never overwrites a newer backup that an older release has uploaded", async () => {
+  test("an idle leader never overwrites a newer backup that records no time", async () => {
     const { file, dir } = dirPlan();
     const { url } = await idle(file);
     const about = join(dir, "METADATA.json");

@@ -119,7 +119,7 @@ describe("a cluster with -http-db-domain and -tx-immediate", () => {
   });
 
   test.each(["[]", "{}", "next=home", "x".repeat(100_000)])(
-    "POST / redirects a body without statements to the console, as in 0.3.0 (%#)",
+    "POST / redirects a body without statements to the console (%#)",
     async (body) => expect(await send(node, "/", body)).toMatchObject({ status: 302, location: "/console/" }),
   );
 

@@ -17,7 +17,7 @@ test.for([
   expect(await post(server.url, "/db/query", ["SELECT 1".padEnd(3_000_000)])).toContain("request body is larger than");
 });
 
-test("-memory-max overrides memory.high, so that a node can accept what 0.3.0 accepted", async () => {
+test("-memory-max overrides memory.high", async () => {
   const under = pretendedLimit("parent/memory.high", 64 * 1024 * 1024);
   const flags = ["-memory-max", "1GiB"];
   const server = await ServerProcess.start({ runtime: "node", dir: join(workspace(), "data"), under, flags });

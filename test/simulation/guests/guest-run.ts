@@ -62,7 +62,7 @@ export class GuestRun {
       if (/^n\d/.test(sim.running?.name ?? "")) this.#lastForwardId = id;
       return id;
     };
-    // Releases up to 0.7.0 count their IDs up, and a hub may have such members.
+    // IDs that count up let a lying guest predict the next one, which is the worst case.
     const lastIds = new WeakMap<ForwardIds, bigint>();
     ForwardIds.prototype.next = function () {
       const id = (lastIds.get(this) ?? nextForwardId.call(this)) + 1n;

@@ -6,7 +6,7 @@ import type { Thread } from "../harness/thread.ts";
 
 /** Mean times between two requests of a node. Some are longer than the leader keeps recording. */
 const meansMs = [500, 5_000, 30_000] as const;
-/** Chance that a seed has no row changes at all, as in clusters of earlier releases. */
+/** Chance that a seed has no row changes at all. */
 const noneChance = 0.5;
 
 /** Nodes that need row changes from time to time, so that the leader turns their recording on and off. */

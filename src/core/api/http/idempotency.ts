@@ -19,7 +19,7 @@ interface SentKey extends IdempotencyKey {
   readonly isHeader: boolean;
 }
 
-/** An older node would ignore a header and apply a retry twice, whereas it refuses `{"once":[KEY,SEQ],"request":BODY}`. */
+/** Matches the start of `{"once":[KEY,SEQ],"request":BODY}`. */
 const envelope = /^\{"once":\[("(?:[^"\\]|\\.)*")(?:,([^\]]*))?\],"request":/;
 const envelopeStart = new TextEncoder().encode('{"once":[');
 /** A JSON escape takes up to six bytes. */

@@ -75,7 +75,7 @@ export interface Rollback {
   readonly replacedTxid: number;
 }
 
-/** What the owner last said about itself. "running" promises a quick answer to a claim. Litestream and 0.3.0 say nothing, and 0.4.0 reads "quiet" as that. */
+/** What the owner last said about itself. "running" promises a quick answer to a claim. Litestream says nothing, which counts as "quiet". */
 export type Presence = "running" | "quiet" | "stopped";
 
 export class DamagedFileError extends Error {}

@@ -17,7 +17,7 @@ export type ClaimState = "none" | "pending" | "granted" | "refused";
 /** How urgently a successor needs the backup replica: not at all, for writes that it has or was asked for, or because it is stopping. */
 export type Need = "none" | "writes" | "stopping";
 
-/** How often an owner looks for a claim, and the time within which it refuses one. 0.3.0 is always quiet. */
+/** How often an owner looks for a claim, and the time within which it refuses one. */
 export const runningPace = { lookEveryMs: 1_000, answerMs: 4_000 };
 export const quietPace = { lookEveryMs: 10_000, answerMs: 15_000 };
 /** Where requests cost money, an owner is quiet unless it has uploaded this many files between two of a quiet one's looks. */

@@ -61,7 +61,7 @@ export const isFree = ({ hasOwner, newestState, isLateUpload }: ReplicaFacts): b
 
 function isAbandoned({ isLateUpload, isOwnerGone, presence, silentMs }: TakeoverFacts): boolean {
   if (isLateUpload) return true;
-  // Litestream and 0.2.0 answer no claims, so only their uploads show that they are running.
+  // Litestream answers no claims, so only its uploads show that it is running.
   if (presence === "quiet") return isOwnerGone && silentMs >= quietPace.answerMs;
   return isOwnerGone;
 }

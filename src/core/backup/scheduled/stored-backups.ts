@@ -164,7 +164,7 @@ export class StoredBackups {
     if (keep > 0) await this.#place.store.remove(keys.slice(0, -keep), signal);
   }
 
-  /** Returns the Unix time of a backup's data, or the best substitute if an older release or rqlite uploaded it. Null if it is missing. */
+  /** Returns the Unix time of a backup's data, or the best substitute if it records none, like rqlite's. Null if it is missing. */
   async dataTimeMs(key: string, signal: AbortSignal): Promise<number | null> {
     const head = await this.#place.store.head(key, signal);
     if (head === null) return null;

@@ -34,8 +34,6 @@ export function dumpArguments(argument: string): { readonly file: string; readon
   return { file: unquoted(file), tables: lists.map(unquoted).filter(Boolean).join() };
 }
 
-export const nodeTooOld = "the node runs a version of quolite that is too old for this command";
-
 /** Sends a request that rqlite's shell doesn't have, and returns the JSON of its answer. Throws CommandError and NoResponseError. */
 export async function askJson<Answer>(
   session: Session,
@@ -45,7 +43,6 @@ export async function askJson<Answer>(
 ): Promise<Answer> {
   const { status, line, text } = await session.ask({ method, path, ...(json && jsonBody(json)) });
   if (status < 300) return JSON.parse(text);
-  if (status === 404 && !text.startsWith("no such")) throw new CommandError(nodeTooOld);
   throw new CommandError(visible(`server responded with ${line}: ${text.trim()}`));
 }
 
@@ -65,6 +62,6 @@ export const wordsOf = (argument: string): readonly string[] =>
     (double ?? single ?? plain).replace(/^\\t$/, "\t"),
   );
 
-/** The schema without the idempotency keys and the record of migrations, which older nodes list. */
+/** The schema without the idempotency keys and the record of migrations. */
 export const userSchema =
   "(SELECT rowid, * FROM sqlite_master WHERE name NOT IN ('sqlite_requests', 'quolite_migrations'))";

@@ -1,5 +1,5 @@
 import { databaseNameError, friendlySize, protocolTexts } from "../../base/mod.ts";
-import { askJson, type Command, nodeTooOld, withoutSemicolon } from "./command.ts";
+import { askJson, type Command, withoutSemicolon } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 
 interface ListPage {
@@ -16,9 +16,9 @@ export async function useDatabase(session: Session, name: string): Promise<void>
 async function checkName(session: Session, name: string): Promise<void> {
   const fault = databaseNameError(name);
   if (fault !== null) throw new CommandError(fault);
-  // An older node would ignore the name. A user who may not read the list learns more with the first statement.
+  // A user who may not read the list learns more with the first statement.
   const { status, text } = await session.ask({ method: "GET", path: `databases/${name}` });
-  if (status === 404) throw new CommandError(text.trim() || nodeTooOld);
+  if (status === 404) throw new CommandError(text.trim());
 }
 
 export const use: Command = {

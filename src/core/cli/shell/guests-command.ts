@@ -1,7 +1,6 @@
 import type { GuestRow } from "../../service/mod.ts";
 import { duration, noteNodes, printObjects } from "./cluster-reports.ts";
-import { askJson, type Command, nodeTooOld, unquoted, withoutSemicolon } from "./command.ts";
-import { CommandError } from "./session.ts";
+import { askJson, type Command, unquoted, withoutSemicolon } from "./command.ts";
 
 interface Member {
   readonly id: string;
@@ -23,7 +22,6 @@ export const guests: Command = {
   async run(session, argument) {
     const text = unquoted(withoutSemicolon(argument));
     const { nodes } = await askJson<{ nodes: readonly Member[] }>(session, "GET", "nodes?guests&ver=2&timeout=3s");
-    if (nodes.some((node) => node.guests === undefined)) throw new CommandError(nodeTooOld);
     const rows = nodes
       .flatMap((node) => node.guests ?? [])
       .filter(({ name }) => name.includes(text))

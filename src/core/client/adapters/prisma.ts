@@ -232,7 +232,7 @@ export function transactions(mode?: keyof typeof levels): (client: PrismaClient)
 
 /** Returns the number of values at which Prisma splits a statement, so that it fits into the node's `-http-body-max`. */
 async function bindValuesOf(database: Database): Promise<number> {
-  // Older nodes don't report their limit, and the user may lack the `status` permission.
+  // The user may lack the `status` permission.
   const response = database.fetch("/status?key=http.body_max").then((response) => response.text());
   const bodyBytesMax = Number(await response.catch(() => 0)) || 0;
   return Math.min(Math.max(Math.floor(bodyBytesMax / valueBytes), bindValuesMin), bindValuesMax);

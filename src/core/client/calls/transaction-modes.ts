@@ -4,10 +4,7 @@ import { failure } from "./failure.ts";
 /** `yielding` is a deferred transaction that begins with the write lock, and gives it up if it only reads for long. */
 export type AttemptMode = TransactionMode | "yielding";
 
-/**
- * Older nodes ignore a transaction's name, so they run `parallel` as `concurrent`. The name `locked` keeps the lock on
- * a node that turns a plain BEGIN IMMEDIATE into a parallel transaction.
- */
+/** The name `locked` keeps the lock on a node that turns a plain BEGIN IMMEDIATE into a parallel transaction. */
 export const beginSql: Readonly<Record<AttemptMode, string>> = {
   immediate: "BEGIN IMMEDIATE TRANSACTION locked",
   deferred: "BEGIN DEFERRED TRANSACTION unlocked",

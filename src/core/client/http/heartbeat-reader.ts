@@ -53,7 +53,7 @@ async function readHead(
   throw new Error("the response ended before its status");
 }
 
-/** Returns whether a probe's heartbeats arrive before the rest. An older node sends none, and a proxy may hold them back. */
+/** Returns whether a probe's heartbeats arrive before the rest. A proxy may hold them back. */
 export async function hasHeartbeats({ body }: Response): Promise<boolean> {
   const reader = body?.getReader();
   for (let beats = 0; beats < probeBeats;) {

@@ -39,7 +39,7 @@ const stepMs = 500;
 const sweepAfterMs = 2_000;
 const lingerMs = 5_000;
 const sweptMax = 256;
-/** The silence that leads to a probe. It is longer than a request waits for a lock, which older nodes do without heartbeats. */
+/** The silence that leads to a probe. It is longer than a request waits for a lock, because a proxy may hold its heartbeats back. */
 const suspectMs = 22_000;
 const probeMsMax = 30_000;
 /** `fetch` doesn't report the progress of an upload, so its silence begins when it would have ended at 64 kbit/s. */

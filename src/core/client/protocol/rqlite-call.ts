@@ -57,7 +57,7 @@ type CallEnd<R> =
 /** The body of a request that has failed as a whole, although its status is 200. */
 const failedEnvelope = /^\{"results":\[\],"error":("(?:[^"\\]|\\.)*")/;
 
-/** Recognizes a node's error without its header, which rqlite and releases before 0.3.0 lack, and which a gateway may remove. */
+/** Recognizes a node's error without its header, which rqlite lacks, and which a gateway may remove. */
 function codeOfText(status: number, message: string): string | null {
   if (message.includes(answerLost)) return "ANSWER_LOST";
   if (refusalCode(status, message) === "OUTCOME_UNKNOWN") return "IDEMPOTENCY_SEQ_STALE";

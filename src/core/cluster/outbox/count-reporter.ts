@@ -30,7 +30,6 @@ export async function reportCounts(
     const next = stopping.aborted ? null : news();
     if (next === null) continue;
     const result = await next.route.connection.call("outbox-counts", next.counts, { timeoutMs: answerMsMax });
-    const isUnsupported = result.type === "failed" && result.error.type === "unsupported";
-    if (result.type === "answered" || isUnsupported) reported.set(next.route, next.counts);
+    if (result.type === "answered") reported.set(next.route, next.counts);
   }
 }

@@ -45,8 +45,6 @@ const bytesOf = (body: CallBody | null): Uint8Array => (isBytes(body) ? body : n
 
 function reasonOf(error: CallError): string {
   switch (error.type) {
-    case "unsupported":
-      return "the hub runs a version of quolite without outboxes: upgrade all of its nodes";
     case "unauthorized":
       return "the token of this guest lacks the permission execute, or has been withdrawn";
     case "refused":
@@ -55,6 +53,7 @@ function reasonOf(error: CallError): string {
       return "the hub has no leader";
     case "not-open":
     case "outdated":
+    case "unsupported":
       return "the hub can't serve this guest now";
   }
 }

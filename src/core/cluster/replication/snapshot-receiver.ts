@@ -58,7 +58,7 @@ interface AwaitedImage {
   isArriving: boolean;
 }
 
-/** `receipts` is null if the sender is too old to provide them. */
+/** `receipts` is null if the sender hasn't provided them. A hub doesn't. */
 export type FetchedSnapshot = {
   readonly shape: SnapshotShape;
   readonly image: CheckedImage;

@@ -116,11 +116,11 @@ export interface CallArguments {
   readonly "disk-room": Nothing;
   /** Asks for the largest database that the node's disk can hold beside the log. */
   readonly "database-room": Nothing;
-  /** Asks for the node's wall clock. Nodes of 0.2.0 reply `unsupported`. */
+  /** Asks for the node's wall clock. */
   readonly clock: Nothing;
-  /** The reply's body is a JSON array of the node's guests. Nodes up to 0.6.0 have none, and reply `unsupported`. */
+  /** The reply's body is a JSON array of the node's guests. */
   readonly guests: Nothing;
-  /** The reply's body is JSON, which may be gzipped (`ClusterWorkload`). Nodes up to 0.5.0 reply `unsupported`. */
+  /** The reply's body is JSON, which may be gzipped (`ClusterWorkload`). */
   readonly workload: { readonly to: NodeId; readonly question: WorkloadQuestion };
   /** Asks the leader to record row changes for another hour at least. */
   readonly "keep-capturing": Nothing;
@@ -153,25 +153,22 @@ export interface CallArguments {
     readonly requestOptions: ForwardedOptions;
     /** Null if the request changes nothing. */
     readonly write: ForwardAttempt | null;
-    /** True if the caller knows the frame `extend`, which nodes up to 0.4.0 reject. */
+    /** True if the caller accepts the frame `extend`. */
     readonly isExtensible?: boolean;
   };
-  /** The same with requests of libSQL's clients, which older nodes don't know. */
+  /** The same with requests of libSQL's clients. */
   readonly pipeline: CallArguments["statements"];
   /** The same for a named database, or for a catalog operation. */
   readonly databases: CallArguments["statements"];
   /** The same with a client's idempotency key. Nodes up to commit 4db68345 do not know this call. */
   readonly once: CallArguments["statements"];
-  /** The same with the key of an import (`IdempotencyKey.outer`). Nodes up to 0.2.0 do not know this call. */
+  /** The same with the key of an import (`IdempotencyKey.outer`). */
   readonly import: CallArguments["statements"];
-  /**
-   * The same, with or without a key, from a token with table rules. The leader runs it only if it finds rules for the credentials too.
-   * Nodes up to 0.5.0 do not know this call, so they can't run it without the rules even if they check no permissions.
-   */
+  /** The same, with or without a key, from a token with table rules. The leader runs it only if it finds rules for the credentials too. */
   readonly restricted: CallArguments["statements"];
-  /** The same for queued writes, whose credentials are in the body (`encodeQueued`). Nodes up to 0.6.0 do not know this call. */
+  /** The same for queued writes, whose credentials are in the body (`encodeQueued`). */
   readonly queued: CallArguments["statements"];
-  /** The same for a batch from a guest's outbox (`StatementOptions.outbox`). Nodes up to 0.7.0 do not know this call. */
+  /** The same for a batch from a guest's outbox (`StatementOptions.outbox`). */
   readonly outbox: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {
@@ -181,7 +178,7 @@ export interface CallArguments {
     readonly noleader: boolean;
     readonly database?: string;
   };
-  /** The same with the format `sql-rowids`. Nodes up to 0.4.0 do not know this call. */
+  /** The same with the format `sql-rowids`. */
   readonly dump: CallArguments["backup"];
   /** The body is the database file. */
   readonly load: { readonly database?: string };
@@ -196,7 +193,7 @@ export interface CallArguments {
     readonly clusterId: string | null;
   };
   readonly "snapshot-describe": { readonly index: LogIndex; readonly term: number };
-  /** The reply's body has the receipts as of the snapshot (`SavedReceipts`). Nodes up to 0.3.0 reply `unsupported`. */
+  /** The reply's body has the receipts as of the snapshot (`SavedReceipts`). A guest gets `unsupported`. */
   readonly "snapshot-receipts": CallArguments["snapshot-describe"];
   /** The reply's body is a chunk of pages. */
   readonly "snapshot-ask": { readonly index: LogIndex; readonly ask: PageRequest };
@@ -206,9 +203,9 @@ export interface CallArguments {
   readonly rows: { readonly after: RowPosition; readonly bytesMax: number };
   /** Asks for what comes after a guest's copy. Only guests make this call. */
   readonly follow: GuestPosition;
-  /** The body is a batch of writes, and the reply's body an `OutboxAnswer`. Only guests make this call, which nodes up to 0.7.0 do not know. */
+  /** The body is a batch of writes, and the reply's body an `OutboxAnswer`. Only guests make this call. */
   readonly "outbox-send": OutboxDelivery;
-  /** Tells the hub what to show about the caller's outbox. The same nodes make and know this call. */
+  /** Tells the hub what to show about the caller's outbox. Only guests make this call. */
   readonly "outbox-counts": OutboxCounts;
 }
 

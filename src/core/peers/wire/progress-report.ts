@@ -1,4 +1,4 @@
-/** The payload of a pong, which tells how data is arriving. Releases up to 0.5.0 send none, and ignore it. */
+/** The payload of a pong, which tells how data is arriving. */
 export interface ProgressReport {
   readonly isCongested: boolean;
   /** Null if unknown. */

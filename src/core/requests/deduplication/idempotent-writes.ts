@@ -135,7 +135,7 @@ export class IdempotentWrites {
     const { kind } = response;
     const bytes = new Uint8Array(response.bytes);
     if (kind === "text") {
-      // The log doesn't store the HTTP status, because older members could not decode it, so derive it from the message.
+      // The log doesn't store the HTTP status, so derive it from the message.
       const message = new TextDecoder().decode(bytes);
       const missing = noSuchDatabase(message.slice(message.lastIndexOf(" ") + 1));
       if (message === missing.message) return missing;

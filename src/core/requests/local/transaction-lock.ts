@@ -6,7 +6,7 @@
  * engine validates every COMMIT, with or without the lock.
  *
  * A *yielding* transaction, which the Drizzle adapter begins, is a deferred one for which the main thread takes the lock in advance. Its
- * SQL is `BEGIN EXCLUSIVE TRANSACTION yielding`, so older nodes just keep the lock.
+ * SQL is `BEGIN EXCLUSIVE TRANSACTION yielding`.
  */
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { Timers } from "../../ports/mod.ts";

@@ -1,8 +1,7 @@
 /**
- * What a token may do, as the column `perms` stores it. Releases up to 0.5.0 know nothing of rules for tables, and ignore permissions
- * that they don't know. So a token with rules has only such names: `restricted:query,restricted:tables=…`. An older node grants it
- * nothing, and keeps the rules when it copies the row or seals it with another key. A token for the default database has a further
- * name after its rules, so that 0.6.0, which expects them last, grants it nothing either.
+ * What a token may do, as the column `perms` stores it. All names of a token with rules for tables have a prefix, as in
+ * `restricted:query,restricted:tables=…`, so that a reader that misses the rules grants nothing. A token for the default database has a
+ * further name after its rules.
  */
 import { type Identity, isPermission, permissionsOf, tokenPermissions } from "../../auth/mod.ts";
 import {

@@ -332,7 +332,7 @@ export class SessionScope extends Scope {
       const fits = this.#opening.length < openingMax && sql.length <= openingBytesMax;
       this.#opening = fits ? [...this.#opening, sql.slice()] : null;
     }
-    // Statistics must not use up the only commit of a request with a key, or of one from a follower of 0.6.0 or earlier.
+    // Statistics must not use up the only commit of a request that may arrive again.
     const isOutside = statement.kind === "pragma" && this.#requestOptions.commitsOnce === true && this.isAutocommit;
     this.connection.analyses.isForbidden = !this.mayWrite || isOutside;
     return super.admit(statement, sql);

@@ -97,7 +97,7 @@ export class StringRules {
   }
 }
 
-/** `BEGIN;;` has no rows to hide, and running it would fail reads that rqlite and earlier releases accept. */
+/** `BEGIN;;` has no rows to hide, and running it would fail reads that rqlite accepts. */
 const isHiddenBySemicolons = (sql: Uint8Array, from: number, tail: number): boolean =>
   statementKind(sql, from) === "transaction" && sql.subarray(tail).every((byte) => byte === semicolon || isSpace(byte));
 

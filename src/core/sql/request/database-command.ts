@@ -61,7 +61,7 @@ export type DatabaseCommand =
   | { readonly type: "drop"; readonly name: string }
   /** Deletes the stored content of a database's free pages: of all of them, or in one step, of some that follow the page `after`. */
   | { readonly type: "release"; readonly name: string; readonly after?: number }
-  /** Requests an erasure that also covers data left behind by earlier releases and by later writes to copies. */
+  /** Requests an erasure that also covers data left behind by unerased drops and by later writes to copies. */
   | { readonly type: "erase" }
   /** Notes whether a database may have leases, so that a new leader need not open the others. Copies inherit the mark. */
   | { readonly type: "mark"; readonly database: string; readonly hasLeases: boolean }

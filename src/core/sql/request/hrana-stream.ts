@@ -40,10 +40,8 @@ const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
 
 /** Returns the baton for a stream: a version, the counters, and a list of its settings and stored SQL if there are any. */
 export function encodeBaton({ counters, settings, identity, texts }: HranaStream): string {
-  // Earlier releases read this as 0.
   const rowId = counters.rowIdFailsIn === "statements" ? "-0" : counters.lastInsertRowid;
   const baton = `0.${rowId}.${counters.changes}.${counters.totalChanges}`;
-  // Earlier releases treat the identity as an unknown setting, and ignore it.
   const kept = [
     ...Object.entries(identity === undefined ? settings : { ...settings, identity: `${identity}` }),
     ...texts,

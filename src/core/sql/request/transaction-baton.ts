@@ -2,7 +2,7 @@
  * The baton of an open transaction is `1.ID.NUMBER.SINCE`. The stream's settings are lost with the transaction's session, so the baton also
  * carries them, for the stream on which the client continues after that loss.
  *
- * Nodes of earlier releases forward a baton only if it has exactly this form, but only the node that issued it reads NUMBER, which may have
+ * Nodes of 0.8.0 forward a baton only if it has exactly this form, but only the node that issued it reads NUMBER, which may have
  * 15 digits. The settings therefore go into that field: five digits for the switches, five for `busy_timeout`, and five for the request's
  * number. A shorter field has only the request's number, and means that the settings are unknown.
  */

@@ -74,7 +74,7 @@ export const unknownOutcome = (reason: string): Failure => ({
 
 /**
  * The error of a request that needed a session that may commit but ran without one, and was rolled back. The node retries a stream's
- * request in such a session, so only other requests and clients of older nodes see this error.
+ * request in such a session, so only other requests see this error.
  */
 export const leftOpenError: Failure = {
   code: "TRANSACTION_UNSUPPORTED",

@@ -1,6 +1,6 @@
 /**
  * Carries a warning from the leader's writer to the node that answers `/db/load`, as the first member of the response's JSON object. That
- * node moves it into a header. A node of 0.6.0 or older passes it on as it is.
+ * node moves it into a header.
  */
 
 const warningMember = /^\{"warning":("(?:[^"\\]|\\.)*"),/;

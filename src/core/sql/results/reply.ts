@@ -30,7 +30,7 @@ export interface ErrorReply extends Failure {
 
 export const errorReply = ({ code, message }: Failure): ErrorReply => ({ type: "error", code, message });
 
-/** Pass a `status` only where rqlite or an earlier release departs from the usual one. */
+/** Pass a `status` only where rqlite or a documented route departs from the usual one. */
 export function textReply({ code, message }: Failure, status = kindOf({ code }).status): TextReply {
   return { type: "text", status, code, message };
 }

@@ -16,7 +16,7 @@
  * For a token with `tables`, the check of permissions returns a `Binding` instead of `allow`, so code that is unaware of the rules
  * refuses it. `admitted` copies the rules into the request's options, and routes and peer calls opt in (`keepsTableRules`). The rules
  * never cross the network, because the leader derives them from the forwarded credentials. A follower uses the call `restricted`, which a
- * leader refuses if it is too old or finds no rules, even if it checks no permissions. A token can be created again under the same name,
+ * leader refuses if it finds no rules, even if it checks no permissions. A token can be created again under the same name,
  * so its rules also count for the owner of a transaction, the digest of an idempotency key, and the key under which clients share a live
  * query.
  */

@@ -36,7 +36,7 @@ export function readTransactionVerb(sql: Uint8Array, from = 0): TransactionVerb 
   if (!words.isAtEnd || name === "to") return null;
   const end = Math.min(sql.length, words.at + 1);
   if (verb !== "begin") return { type: verb === "rollback" ? verb : "commit", end };
-  // Our clients use these names, which earlier releases ignore.
+  // Our clients use these names.
   if (mode === "concurrent" && name === "parallel") return { type: verb, mode: name, end };
   if (mode === "immediate" && name === "locked") return { type: verb, mode, end, isLocked: true };
   if (mode === "exclusive" && name === "yielding") return { type: verb, mode: "deferred", end, isYielding: true };

@@ -5,8 +5,7 @@
  * between which others can write. It then becomes the base of an entry with no pages of its own, which holds it for later copies for as
  * long as the source doesn't change. That is why only the first copy of a template takes time.
  *
- * The hidden copy, and then its holder, is listed in `sqlite_sweeps` like a load's entry (see `sweep.ts`), but with a negative key. An
- * older release therefore frees it at its first sweep, which only costs the cleaning again.
+ * The hidden copy, and then its holder, is listed in `sqlite_sweeps` like a load's entry (see `sweep.ts`), but with a negative key.
  */
 import { databaseIdentity, done, failed, type Outcome } from "../../base/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";

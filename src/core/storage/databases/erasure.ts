@@ -1,5 +1,5 @@
 /**
- * The state of an erasure, in row 0 of `sqlite_sweeps`, which earlier releases ignore. A drop adds the row. Once the sweeps have
+ * The state of an erasure, in row 0 of `sqlite_sweeps`. A drop adds the row. Once the sweeps have
  * overwritten everything in the default database, the leader tells all nodes to erase their files, and then removes the row.
  *
  * | `pgno` | meaning |
@@ -25,7 +25,7 @@ export const erasureState = (rows: DatabaseRows): number | null =>
 const setState = (rows: DatabaseRows, state: number): void =>
   rows.run("INSERT OR REPLACE INTO sqlite_sweeps VALUES(0, ?1)", state);
 
-/** `mustScrub` means that an earlier release may have left the data anywhere in the unused parts of the default database. */
+/** `mustScrub` means that a database without an identity may have left its data anywhere in the unused parts of the default database. */
 export const requestErasure = (rows: DatabaseRows, mustScrub: boolean): void =>
   setState(rows, Math.max(erasureState(rows) ?? 0, mustScrub && !rows.isScrubbed ? 1 : 0));
 

@@ -27,7 +27,7 @@ export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
 /**
  * The reasons why a named database's whole content changes at once. A rename drops one name and creates another. It
- * writes `dropped` twice, so that erasure can tell it from a drop while earlier releases can still read it.
+ * writes `dropped` twice, so that erasure can tell it from a drop.
  */
 export const resetReasons = ["load", "created", "dropped"] as const;
 export type ResetReason = (typeof resetReasons)[number];

@@ -1,6 +1,6 @@
 /**
  * An ordinary day: one script that uses a build as the manual recommends, and records what responses don't show. It uses only what
- * every release since 0.5.0 has. Steps wait for events instead of durations, so that a busy machine gets the same counts.
+ * the last release has. Steps wait for events instead of durations, so that a busy machine gets the same counts.
  */
 import { differencesBetween } from "./comparison.ts";
 import { runDeliveries } from "./deliveries.ts";

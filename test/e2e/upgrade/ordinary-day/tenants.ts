@@ -115,11 +115,9 @@ async function report({ day }: Site, db: Database): Promise<void> {
 /** Moves a tenant to a new database by its SQL dump. */
 async function reload(site: Site, db: Database, url: string): Promise<void> {
   const path = join(site.dir, "dump");
-  const moved = await db.databases.create("moved");
+  await db.databases.create("moved");
   await writeFile(path, await download(`${url}/db/backup?db=shop-2&fmt=sql`));
   await postFile(`${url}/db/load?db=moved`, path);
-  // The dumps of 0.5.0 lack the version.
-  await moved.exec(`PRAGMA user_version=${steps.length}`);
 }
 
 /** Undoes a mistake by loading a tenant's file. The node goes on writing in the background, so no step after this one can be counted. */

@@ -456,7 +456,7 @@ test.each([
   ["a no-break space in its path", "10\u202fAM.sql", ""],
   ["an ideographic space in its path", "日本\u3000語.sql", " pet"],
   ["a slash in its list of tables", "slash.sql", " in/out,pet"],
-])(".dump accepts %s, as in 0.2.0", async (_, name, tables) => {
+])(".dump accepts %s", async (_, name, tables) => {
   const file = join(dir, name);
   const node = await emptyNode();
   await node.exec("CREATE TABLE pet(a); CREATE TABLE [in/out](a)");

@@ -76,12 +76,12 @@ test("a libSQL pipeline keeps its transaction or temp table even if the SQL for 
   expect(await values()).toEqual([70_000, 70_000, 70_000, 3]);
 });
 
-test("a request that writes before its BEGIN is never retried, but a duplicate is expected if an older node forwards it", () => {
+test("a request that writes before its BEGIN is never retried, unless its follower leaves that open", () => {
   const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
   const own = { ...workOf(""), body };
   const summary = summaryOfWork(own);
   expect([isRetryable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
-  // A follower of an earlier release retries a forwarded request, whereas a current follower declares that it doesn't.
+  // A follower may retry a forwarded request, unless it declares that it doesn't.
   const forwarded = { ...own, isForwarded: true };
   expect([mayArriveAgain(forwarded, summary), mayArriveAgain(forSession(forwarded), summary)]).toEqual([true, false]);
   const begin = workOf("BEGIN");

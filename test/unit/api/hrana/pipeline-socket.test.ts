@@ -53,7 +53,7 @@ test("a stopping node finishes running pipeline WebSocket requests, and rejects 
   expect(heard).toEqual(["2 421", "70000 200 {}", "closed 4421"]);
 });
 
-test("a pipeline WebSocket closes with 'unauthorized', as in 0.2.0, when a request outlives its token", async () => {
+test("a pipeline WebSocket closes with 'unauthorized' when a request outlives its token", async () => {
   const { revocations } = new FakeNode().config;
   const watch = vi.spyOn(revocations, "watch");
   const { peer, say } = connected({ revocations });

@@ -87,7 +87,7 @@ test.for([
   },
 );
 
-test("the OpenAPI document keeps the schema names of 0.2.0, which generated clients use as type names", () => {
+test("the OpenAPI document keeps its schema names, which generated clients use as type names", () => {
   const released = `Statements Statement Parameter NamedParameters Value TaggedValue Result Results Analysis Import
     Table Tables RowChange Event HranaMessage HranaError Limits Database Databases DatabaseName
     NewDatabase DatabaseChange NewToken Token Tokens Erasure Reaping Status Login NodeId Nodes Node

@@ -337,7 +337,7 @@ test.each([
   expect(new Client().say(message).closedWith).toBe(code);
 });
 
-test("a Hrana message of an unknown type closes the WebSocket with the same reason as in 0.2.0", () => {
+test("a Hrana message of an unknown type closes the WebSocket with the reason 'unknown message'", () => {
   expect(new Client().say({ type: "nonsense" }).closeReason).toBe("unknown message");
 });
 

@@ -17,7 +17,7 @@ test.each([
   expect(node.asked).toMatchObject({ endpoint: "request", format, requestOptions: { level: "linearizable" } });
 });
 
-test("an unknown read_level is accepted as in 0.5.0, and libSQL's endpoints then read linearizably", async () => {
+test("an unknown read_level is accepted, and libSQL's endpoints then read linearizably", async () => {
   for (const path of ["/v2/pipeline", "/v3/cursor", "/v1/execute"]) {
     const node = new FakeNode();
     expect((await node.post(`${path}?read_level=nonsense`, json)).status).toBe(200);

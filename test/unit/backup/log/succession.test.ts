@@ -49,13 +49,13 @@ describe("a restored cluster whose predecessor is gone", () => {
   test.each([
     ["shut down cleanly", 100],
     ["was killed a moment ago", 5_000],
-    ["was an older release", 16_000],
+    ["left no presence file", 16_000],
   ])(
     "a restored cluster ships its first write within a second if the backup's previous owner %s",
     async (how, settledMsMax) => {
       const owner = await startOwner();
       await (how === "shut down cleanly" ? owner.shipper.finish(5_000) : owner.kill());
-      if (how === "was an older release") owner.store.objects.delete("quolite-presence");
+      if (how === "left no presence file") owner.store.objects.delete("quolite-presence");
       const next = startSuccessor(owner.store, owner.log);
       await time.pass(settledMsMax);
       expect(await next.settledMs).toBeLessThanOrEqual(settledMsMax);
@@ -481,7 +481,7 @@ test.each([0, 2_000])(
   },
 );
 
-test("a restored cluster that is shutting down waits until an older release's claim on the backup expires, then uploads", async () => {
+test("a restored cluster that is shutting down waits until an unanswered claim on the backup expires, then uploads", async () => {
   const owner = await startOwner();
   owner.store.objects.delete("quolite-presence");
   const next = startSuccessor(owner.store, owner.log);

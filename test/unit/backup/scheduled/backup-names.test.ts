@@ -5,7 +5,7 @@ import { MemoryStore } from "../log/memory-store.ts";
 const { signal } = new AbortController();
 const [startMs, dayMs] = [Date.UTC(2026, 0, 5), 86_400_000];
 
-/** Uploads a backup each minute, without recording their order, like an older release. Each pair is the clock skew of the node and of the store. */
+/** Uploads a backup each minute, without recording their order, like rqlite. Each pair is the clock skew of the node and of the store. */
 async function uploaded(errorsMs: readonly (readonly [number, number])[]) {
   const time = { nowMs: startMs };
   const store = new MemoryStore(() => time.nowMs);

@@ -6,7 +6,7 @@ import { delay, unlessAborted } from "../../../../src/core/ports/mod.ts";
 import { HeartbeatApp } from "../../../../src/core/server/guard/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
-const paths = ["a current node", "an older node", "a buffering proxy"] as const;
+const paths = ["a node", "a server without heartbeats", "a buffering proxy"] as const;
 const result = { cols: [{ name: "a" }], rows: [[{ type: "text", value: "one\rtwo" }]], affected_row_count: 1 };
 const rows = [{ a: "one\rtwo" }];
 const longMs = 200_000;
@@ -42,7 +42,7 @@ async function client(path: (typeof paths)[number]) {
     return sql.includes("pausing") ? pausing(time) : Response.json({ result });
   };
   const plain = { fetch: serve, fastPath: () => null };
-  const app = path === "an older node" ? plain : new HeartbeatApp(plain, time);
+  const app = path === "a server without heartbeats" ? plain : new HeartbeatApp(plain, time);
   const pool: ("alive" | "forgotten")[] = [];
   let poolOwner: unknown;
   const exchange: Fetch = async (url, init) => {
@@ -87,7 +87,7 @@ test.for(paths)("a long statement through %s is sent once, or twice without hear
     db.execute("DELETE slow wrong").catch(({ code }) => code),
   ];
   expect(await within(longMs + 100, Promise.all(calls))).toEqual([rows, rows, "SQLITE_CONSTRAINT"]);
-  expect(runs).toHaveLength(calls.length * (path === "a current node" ? 1 : 2));
+  expect(runs).toHaveLength(calls.length * (path === "a node" ? 1 : 2));
 });
 
 test("a long statement continues if a gateway turns its copy away", async () => {
@@ -97,12 +97,12 @@ test("a long statement continues if a gateway turns its copy away", async () => 
 });
 
 test("a long query that fails reports its error, although its copy is still running", async () => {
-  const { db, within } = await client("an older node");
+  const { db, within } = await client("a server without heartbeats");
   expect(await within(longMs + 100, db.query("SELECT slow failing"))).toBe("FAILED");
 });
 
 test("a write without a key ends as OUTCOME_UNKNOWN on a forgotten connection, and isn't sent again", async () => {
-  const { db, runs, within, forget } = await client("a current node");
+  const { db, runs, within, forget } = await client("a node");
   await within(10, db.databases.create("first"));
   forget();
   expect(await within(45_000, db.databases.create("second"))).toBe("OUTCOME_UNKNOWN");

@@ -299,17 +299,17 @@ test("the arguments and return values of every RPC survive encoding and decoding
   expect(isCallName("toString")).toBe(false);
 });
 
-test("result format options are encoded in a numeric RPC field that older nodes ignore", () => {
+test("result format options are encoded in a numeric RPC field", () => {
   const fields = [writeArguments("statements", argumentExamples.statements)].flat();
   expect(fields).toHaveLength(17);
   expect(fields[3]).toBeTypeOf("number");
-  // Older nodes send their retries there.
+  // A positive number means no options.
   expect(readArguments("statements", fields.with(3, 5))).toMatchObject({
     value: { requestOptions: { options: { exact: false, rowsMax: 0, valueBytesMax: 0 } } },
   });
 });
 
-test("a caller says that its wait can be extended in a field that older leaders ignore", () => {
+test("a caller says that its wait can be extended in an existing field", () => {
   const plain = [writeArguments("databases", argumentExamples.databases)].flat();
   const marked = [writeArguments("databases", { ...argumentExamples.databases, isExtensible: true })].flat();
   expect(marked.with(7, requestOptions.linearizableTimeoutMs)).toEqual(plain);
@@ -481,18 +481,15 @@ test.each([
   expect(read.ok && read.value.requestOptions).toEqual({ ...limited, mayMove });
 });
 
-test.each([true, false])(
-  "a strict call with isExtensible %s differs only in a field that older leaders ignore",
-  (isExtensible) => {
-    const example = argumentExamples.databases;
-    const strict = { ...example.requestOptions, options: { ...example.requestOptions.options, isStrict: true } };
-    const marked = [writeArguments("databases", { ...example, requestOptions: strict, isExtensible })].flat();
-    expect(marked.with(7, requestOptions.linearizableTimeoutMs)).toEqual([writeArguments("databases", example)].flat());
-    const read = readArguments("databases", overTheWire(marked));
-    expect(read).toMatchObject({ value: { requestOptions: { options: { isStrict: true } } } });
-    expect(read.ok && read.value.isExtensible === true).toBe(isExtensible);
-  },
-);
+test.each([true, false])("a strict call with isExtensible %s differs only in an existing field", (isExtensible) => {
+  const example = argumentExamples.databases;
+  const strict = { ...example.requestOptions, options: { ...example.requestOptions.options, isStrict: true } };
+  const marked = [writeArguments("databases", { ...example, requestOptions: strict, isExtensible })].flat();
+  expect(marked.with(7, requestOptions.linearizableTimeoutMs)).toEqual([writeArguments("databases", example)].flat());
+  const read = readArguments("databases", overTheWire(marked));
+  expect(read).toMatchObject({ value: { requestOptions: { options: { isStrict: true } } } });
+  expect(read.ok && read.value.isExtensible === true).toBe(isExtensible);
+});
 
 test("the writes of /outbox are strict even if their hub has not marked them", () => {
   const outbox = { file: "a".repeat(32), account: "0".repeat(32), after: 0, isLastTry: false, format: "json" } as const;

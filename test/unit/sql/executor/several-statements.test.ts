@@ -91,7 +91,7 @@ describe("a string that returns rows and contains a write", () => {
     expect(rows(made, "SELECT count(*) FROM sqlite_stat1")).toBe("1");
   });
 
-  test("changes auto_vacuum, except in a query, which skips the VACUUM as earlier releases did", () => {
+  test("changes auto_vacuum, except in a query, which skips the VACUUM", () => {
     const made = openTableT(sqlite, false, [insert(1)]);
     const body = [`SELECT 1; PRAGMA auto_vacuum=2; VACUUM; ${newest}`];
     expect(made.query(body)).toBe(entries(idEntry(1)));
