@@ -5,7 +5,6 @@ import { isError } from "../../core/base/mod.ts";
 import type { WorkerMain } from "../../core/ports/mod.ts";
 import { type Collector, Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 import { openDescriptors } from "./files.ts";
-import { flatten, restore } from "./flat-messages.ts";
 
 /** Asks a thread to close its files and end. One that is running a long statement is terminated after `endMsMax`. */
 const endMessage = "end";
@@ -24,22 +23,12 @@ export function endStartupLater(): void {
     setTimeout(() => Bun.unsafe.setJITPolicy(1), startupMs).unref();
 }
 
-interface Receiver {
-  postMessage(message: unknown, options?: { transfer: ArrayBuffer[] }): void;
-}
-
-function post(receiver: Receiver, message: unknown, transfer: readonly ArrayBuffer[]): void {
-  const flat = flatten(message);
-  if (flat === null) receiver.postMessage(message, { transfer: [...transfer] });
-  else receiver.postMessage(flat);
-}
-
 /** Returns a function that starts threads from the URL of a module, or from its source. */
 export function threadsOf(source: URL | string): StartThread {
   const url = moduleUrlOf(source);
   return (events) => {
     const worker = new Worker(url);
-    worker.onmessage = ({ data: message }) => events.message(restore(message));
+    worker.onmessage = ({ data: message }) => events.message(message);
     worker.onerror = ({ message }) => events.error(message);
     let force: ReturnType<typeof setTimeout> | undefined;
     worker.addEventListener("close", () => {
@@ -47,7 +36,7 @@ export function threadsOf(source: URL | string): StartThread {
       events.ended();
     });
     return {
-      post: (message, transfer) => post(worker, message, transfer),
+      post: (message, transfer) => worker.postMessage(message, { transfer: [...transfer] }),
       terminate() {
         worker.postMessage(endMessage);
         force ??= setTimeout(() => worker.terminate(), endMsMax);
@@ -65,9 +54,9 @@ export function runInScope(worker: WorkerMain): void {
   endStartupLater();
   process.on("uncaughtException", end);
   process.on("unhandledRejection", end);
-  const inbox = new Inbox(worker, (message, transfer = []) => post(self, message, transfer));
+  const inbox = new Inbox(worker, (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] }));
   self.onmessage = ({ data: message }) => {
-    if (message !== endMessage) return inbox.deliver(restore(message));
+    if (message !== endMessage) return inbox.deliver(message);
     for (const descriptor of openDescriptors) closeSync(descriptor);
     // Ends only this thread.
     process.exit(0);
