@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { type BuildOptions, build } from "esbuild";
 import { nativeAddOns } from "../../scripts/build/native-add-ons.ts";
 import { eagerGrpc } from "../../scripts/build/otlp-exporter.ts";
-import { prefixedBuiltins } from "../../scripts/build/prefixed-builtins.ts";
 import { sqliteWasm } from "../../scripts/build/sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -16,7 +15,7 @@ export const nodeBundleOptions = {
   target: "es2024",
   mainFields: ["module", "main"],
   banner: { js: `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);` },
-  plugins: [prefixedBuiltins, eagerGrpc],
+  plugins: [eagerGrpc],
   logLevel: "warning",
 } satisfies BuildOptions;
 

@@ -206,16 +206,6 @@ class BunServer extends EventEmitter implements TcpServer {
   }
 }
 
-/**
- * In Bun 1.4, `node:net` reports that it listens through the global `setTimeout`, which an application's tests may have replaced. Contract:
- * "the embedded database works while a test has replaced the global timers with fakes".
- */
-export async function bindSocket(path: string): Promise<() => void> {
-  const listener = Bun.listen({ unix: path, socket: { open: (native) => native.terminate(), data: ignore } });
-  listener.unref();
-  return () => listener.stop(true);
-}
-
 /** The addresses that Bun is still connecting to although the attempt was abandoned. */
 const abandoned = new Set<string>();
 

@@ -4,7 +4,7 @@ import { programNamed } from "../../core/ports/mod.ts";
 import { createPorts, type Ports } from "../shared/ports.ts";
 import { isAheadOfTime, isCompiled } from "./executable.ts";
 import { files } from "./files.ts";
-import { bindSocket, tcp } from "./net.ts";
+import { tcp } from "./net.ts";
 import { streamWriter } from "./stream-writer.ts";
 import { collect, threadsOf } from "./workers.ts";
 
@@ -17,7 +17,6 @@ export const ports: Ports = createPorts({
     ...(isCompiled && { program: programNamed(process.argv0) }),
     ...(isAheadOfTime && { interpretsExtensions: true }),
     streamWriter,
-    bindSocket,
     wasmFile: () => wasmFile,
   },
   sockets: { tcp },

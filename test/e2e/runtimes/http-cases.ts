@@ -9,16 +9,15 @@ export const isRelayed: boolean = Number(process.env.QUOLITE_HTTP_THREADS) > 0;
 export const seen = ({ body }: RawResponse): Seen => JSON.parse(body.toString());
 const mebibyte = 1024 * 1024;
 
-/** `isShared`: whether it is the server that all runtimes share. HTTP/2 delimits a body by itself, so its length is optional there. */
-export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): void {
+/** HTTP/2 delimits a body by itself, so its length is optional there. */
+export function httpCases(ask: Ask, version: "1.1" | "2"): void {
   test.each([
     ...["/db/execute/../query", "/db/./query", "/db/%2e%2E/query", "//db/query", "/db/query/", "/db%2Fquery"],
     ...["/db/query?q=a;b&c=../d", "/db/query?q=SELECT%20'%zz'", "/%zz%", "/%00%ff", "/db/query#x?y", "/?"],
     "/db/query?q=1%2E5",
   ])("the HTTP server passes the path %s to the app unchanged", async (target) => {
     const url = (await seen(await ask(target))).url;
-    // An old Deno drops the fragment, which a valid request never has.
-    expect(url.slice(url.indexOf("/", 8))).toBe(isShared ? target : target.split("#")[0]);
+    expect(url.slice(url.indexOf("/", 8))).toBe(target);
   });
 
   test.each([
@@ -66,7 +65,7 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
     ] as const) {
       const { headers } = await ask(target);
       const names = Object.keys(headers)
-        .filter((name) => !(extra as readonly string[]).includes(name) && (isShared || name !== "vary"))
+        .filter((name) => !(extra as readonly string[]).includes(name))
         .sort();
       const named = headers["transfer-encoding"] === undefined ? "content-length" : "transfer-encoding";
       const length = version === "2" && headers["content-length"] === undefined ? [] : [named];

@@ -88,7 +88,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
     });
   });
 
-  describe("over HTTP/2, as over HTTP/1.1", () => httpCases((...request) => askH2(session, ...request), true, "2"));
+  describe("over HTTP/2, as over HTTP/1.1", () => httpCases((...request) => askH2(session, ...request), "2"));
 
   test("the app is notified when an HTTP/2 client cancels a request", async () => {
     const before = await stats();

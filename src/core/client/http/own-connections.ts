@@ -38,8 +38,7 @@ export function ownConnections(): Partial<WebPorts> {
 function directRoute(): object | undefined {
   const scope = Object(globalThis);
   if (scope.Bun) return { proxy: false };
-  const version = Number.parseInt(scope.process?.versions?.undici, 10) > 7 ? 2 : 1;
-  const dispatcher = Object(scope[Symbol.for(`undici.globalDispatcher.${version}`)]);
+  const dispatcher = Object(scope[Symbol.for("undici.globalDispatcher.2")]);
   const key = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "no proxy agent");
   return key && { dispatcher: dispatcher[key] };
 }
