@@ -1,4 +1,7 @@
-/** Encodes X.509 certificates (RFC 5280) for P-256 keys. Web Crypto does the cryptography. */
+/**
+ * Encodes X.509 certificates (RFC 5280) for P-256 keys. Web Crypto does the cryptography. `@peculiar/x509` would cost every node with a
+ * cluster key 9 MB and 30 ms more, and changes the global `Reflect` of an application that embeds quolite.
+ */
 import { joinBytes } from "../../base/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;

@@ -1,4 +1,7 @@
-/** LZ4 blocks of up to 64 kB. https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md */
+/**
+ * LZ4 blocks of up to 64 kB. https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md
+ * The package lz4js is 2.5 to 5 times slower, accepts a corrupt block, and is no longer maintained.
+ */
 
 const tableBits = 12;
 const matchBytesMin = 4;

@@ -1,4 +1,7 @@
-/** Unpacks the files of a ZIP archive piece by piece. fflate's own readers need it all in memory, or guess where a file ends. */
+/**
+ * Unpacks the files of a ZIP archive piece by piece. fflate's own readers need it all in memory, or guess where a file ends, and zip.js
+ * adds 126 kB and refuses some workbooks that this reader accepts.
+ */
 import { Inflate, ZipPassThrough } from "fflate";
 
 /** The host's limits on the memory and time for reading a file. */

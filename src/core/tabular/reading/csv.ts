@@ -1,4 +1,7 @@
-/** Reads CSV as spreadsheets and people write it. */
+/**
+ * Reads CSV as spreadsheets and people write it. Papa Parse doesn't tell whether a field was quoted, which distinguishes `""` from NULL,
+ * and csv-parse is 20 times slower and needs Node's streams.
+ */
 import { type Field, InvalidFileError, type Line } from "./lines.ts";
 
 export const separators = [",", ";", "\t", "|"] as const;
