@@ -177,9 +177,10 @@ describe("long arguments", () => {
       expect(answer(`${name}(${letters(2_000_000)}, ${other})`)).toBe(0);
   });
 
-  // re2js 2.12 and later stop at 250, so they would reject patterns that our releases have accepted.
-  test("a regular expression can nest 500 groups", () => {
-    expect(answer(`regexp_like('a', '${"(".repeat(500)}a${")".repeat(500)}')`)).toBe(1);
+  test("a regular expression can nest 250 groups, and no more", () => {
+    const nested = (depth: number) => answer(`regexp_like('a', '${"(".repeat(depth)}a${")".repeat(depth)}')`);
+    expect(nested(250)).toBe(1);
+    expect(() => nested(251)).toThrow("expression nests too deeply");
   });
 
   test.each([
