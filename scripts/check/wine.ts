@@ -1,5 +1,5 @@
 /**
- * Tests the built package on Node for Windows, under Wine. Without Wine it says so, and does nothing. `node scripts/check/wine.ts`
+ * Tests the built package on Node for Windows, under Wine. Without Wine 10 it says so, and does nothing. `node scripts/check/wine.ts`
  *
  *   --only a,b,…    these checks
  *   --wine FILE     another `wine`, with its `wineserver` beside it
@@ -33,6 +33,10 @@ const { values } = parseArgs({
 });
 const version = spawnSync(values.wine, ["--version"], { encoding: "utf8" });
 if (version.error !== undefined) skip(`windows: nothing was tested, because ${values.wine} is missing`);
+if (Number(/\d+/.exec(version.stdout)?.[0]) < 10)
+  skip(
+    `windows: nothing was tested, because Node 26 needs Wine 10, as in Debian 13, and this is ${version.stdout.trim()}`,
+  );
 const main = join(root, "dist/npm/main.js");
 assert.ok(existsSync(main), `expected the package in ${main}; run npm run build first`);
 // For the contract, and for the member on Linux. Wine's drive Z: is the current one, so the path is valid there too.
@@ -42,8 +46,7 @@ const [launcher, binary] = values.binary === undefined ? [[node], windowsPath(ma
 
 async function contract(place: "embedded" | "remote"): Promise<void> {
   const fixture = windowsPath(join(root, "test/e2e/runtimes/library-fixture.ts"));
-  const preload = `--import=file:///Z:${pathToFileURL(join(root, "test/support/wine-sockets.mjs")).pathname}`;
-  const { code, out, error } = await wine.run([node, preload, fixture, "node", place]);
+  const { code, out, error } = await wine.run([node, fixture, "node", place]);
   assert.notEqual(out, "", error);
   const verdicts = readVerdicts(out);
   const failures = verdicts.filter(({ error }) => error !== null).map(({ name, error }) => `${name}: ${error}`);
