@@ -440,6 +440,10 @@ class FaultyHandle implements FileHandle {
   close(): void {
     this.#inode.handles.delete(this);
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /** Returns the start of each block that a change has written to. */

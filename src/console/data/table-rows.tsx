@@ -33,7 +33,7 @@ function useCursorOnRow(window: RowWindow, cursor: Cursor): void {
       const row =
         key === null || window.keyAt(place?.row ?? -1) === key
           ? undefined
-          : [...rows.keys()].find((at) => window.keyAt(at) === key);
+          : rows.keys().find((at) => window.keyAt(at) === key);
       if (place === null || row === undefined || !cursor.isChosen) return note();
       cursor.anchor.value = anchor && { ...anchor, row: anchor.row + row - place.row };
       cursor.place.value = { ...place, row };

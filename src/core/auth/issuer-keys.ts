@@ -11,7 +11,7 @@ export type IssuerKey = JWK & { readonly alg: string };
 /** By a key's curve or, if it has none, by its type. */
 const algorithms = new Map<unknown, string>(Object.entries({ RSA: "RS256", "P-256": "ES256", Ed25519: "EdDSA" }));
 
-export const isAlgorithm = (alg: unknown): boolean => [...algorithms.values()].some((known) => known === alg);
+export const isAlgorithm = (alg: unknown): boolean => algorithms.values().some((known) => known === alg);
 
 /** Pause between scheduled fetches, which bounds how long a key stays trusted after the issuer has removed it. */
 const refreshMs = 300_000;

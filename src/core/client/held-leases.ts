@@ -14,8 +14,6 @@ const retryMs = 100;
 const requestWaitMsMax = 20_000;
 const waitRangeMs = { min: 0, max: 24 * 3_600_000 };
 const releaseMsMax = 5_000;
-/** Compilers use the second symbol where the runtime lacks `await using`. */
-const asyncDispose: symbol = Object(Symbol).asyncDispose ?? Symbol.for("Symbol.asyncDispose");
 
 interface TimePorts {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -134,7 +132,7 @@ export class HeldLeases {
     this.#ends.set(end, transport);
     void Promise.all([watch(), renew()]);
     const release = (): Promise<void> => end(lost("was released"));
-    const lease: Pick<Lease, "id" | "signal" | "guard" | "release"> = {
+    return {
       id,
       // After a pause of the process, the application may run before the timer does.
       get signal(): AbortSignal {
@@ -143,8 +141,7 @@ export class HeldLeases {
       },
       guard: sql`INSERT OR ROLLBACK INTO quolite_leases(ttl_ms) SELECT NULL WHERE NOT EXISTS (SELECT 1 FROM quolite_leases WHERE id = ${id})`,
       release,
-      [asyncDispose]: release,
+      [Symbol.asyncDispose]: release,
     };
-    return lease as Lease;
   }
 }

@@ -58,8 +58,7 @@ export class TransactionQueue {
   }
 
   async #runNamed<T>(mode: AttemptMode, transaction: () => Promise<T>, database: string): Promise<T> {
-    const queues = this.#named.get(database) ?? this.#newNamed();
-    this.#named.set(database, queues);
+    const queues = this.#named.getOrInsertComputed(database, () => this.#newNamed());
     queues.count++;
     const run = (): Promise<T> => queues.quota.run(() => this.#allNamed.run(() => this.#others.run(transaction)));
     try {

@@ -20,7 +20,7 @@ export function parseFlags<Table extends Options>(
 ): Outcome<ParsedFlags<Table>, ParseStop> {
   const defaults = Object.entries(table).map(([name, option]) => [name, option.initial]);
   const values: Record<string, boolean | string | bigint> = Object.fromEntries(defaults);
-  const given = new Map<string, readonly string[]>();
+  const given = new Map<string, string[]>();
   const fault = (message: string) => failed({ type: "error", message } as const);
   let at = 0;
   while (at < commandLine.length) {
@@ -49,7 +49,7 @@ export function parseFlags<Table extends Options>(
       return fault(`invalid ${what} -${name}: ${parsed.error}\nexpected ${option.expected}`);
     }
     values[name] = parsed.value;
-    given.set(name, [...(given.get(name) ?? []), value]);
+    given.getOrInsert(name, []).push(value);
   }
   return done({ values: values as ValuesOf<Table>, given, rest: commandLine.slice(at) });
 }

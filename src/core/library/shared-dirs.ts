@@ -32,8 +32,7 @@ export async function openShared(
   const dirs = scope[dirsKey];
   const flagsText = JSON.stringify(flags.toSorted());
   for (;;) {
-    const shared = dirs.get(dir) ?? sharedDir(flagsText, start(), () => dirs.delete(dir));
-    dirs.set(dir, shared);
+    const shared = dirs.getOrInsertComputed(dir, () => sharedDir(flagsText, start(), () => dirs.delete(dir)));
     const database = await shared.share(consistency);
     if (database === null) continue;
     if (shared.flags === flagsText) return database;

@@ -158,8 +158,7 @@ export class Blobs {
   #keep(database: number, sql: string, statement: number): void {
     this.#build.sqlite3_reset(statement);
     this.#build.sqlite3_clear_bindings(statement);
-    const ofDatabase = this.#idle.get(database) ?? new Map<string, number[]>();
-    this.#idle.set(database, ofDatabase);
-    ofDatabase.set(sql, [...(ofDatabase.get(sql) ?? []), statement]);
+    const ofDatabase = this.#idle.getOrInsertComputed(database, () => new Map<string, number[]>());
+    ofDatabase.getOrInsert(sql, []).push(statement);
   }
 }

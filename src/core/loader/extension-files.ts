@@ -50,13 +50,9 @@ function untar(packed: Uint8Array): ReadonlyMap<string, Uint8Array> {
 }
 
 function readBytes(files: Files, path: string): Uint8Array {
-  const file = files.open(path, "read");
-  try {
-    const bytes = new Uint8Array(file.sizeBytes());
-    return bytes.subarray(0, file.readAt(bytes, 0));
-  } finally {
-    file.close();
-  }
+  using file = files.open(path, "read");
+  const bytes = new Uint8Array(file.sizeBytes());
+  return bytes.subarray(0, file.readAt(bytes, 0));
 }
 
 /** JavaScript and TypeScript files are imported by path, because they may import other files. */

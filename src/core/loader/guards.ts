@@ -139,7 +139,7 @@ export class Guards {
 
   /** Returns whether a module has shadow tables with this suffix (`xShadowName`). A null module stands for any module. */
   isShadowName(module: string | null, ending: string): boolean {
-    if (module === null) return [...this.#modules.keys()].some((name) => this.isShadowName(name, ending));
+    if (module === null) return this.#modules.keys().some((name) => this.isShadowName(name, ending));
     const heap = this.#heap;
     const found = this.#modules.get(module.toLowerCase());
     const place = found === undefined ? 0 : heap.word(found + method.shadowName * 4);

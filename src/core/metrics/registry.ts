@@ -102,8 +102,7 @@ class HistogramFamily {
   /** Returns the histogram with these labels, creating it if needed. The lookup is slow, so keep the result. */
   with(labels: Labels): Histogram {
     const key = JSON.stringify(Object.entries(labels).sort());
-    const series = this.#series.get(key) ?? { labels, histogram: new Histogram(this.#bounds) };
-    this.#series.set(key, series);
+    const series = this.#series.getOrInsertComputed(key, () => ({ labels, histogram: new Histogram(this.#bounds) }));
     return series.histogram;
   }
 }

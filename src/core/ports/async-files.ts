@@ -1,12 +1,12 @@
 import type { FileHandle, Files, OpenMode } from "./files.ts";
 
 type FileMethod = Exclude<keyof Files, "open" | "readPipe">;
-type HandleMethod = Exclude<keyof FileHandle, "readAt">;
+type HandleMethod = Exclude<keyof FileHandle, "readAt" | symbol>;
 
 /** A call of `Files`, or of the open file with this number. */
 export interface FileCall {
   readonly file: number | null;
-  readonly name: keyof Files | keyof FileHandle;
+  readonly name: keyof Files | HandleMethod | "readAt";
   readonly args: readonly unknown[];
 }
 

@@ -4,7 +4,7 @@ import { ConfigurationError, encodingOf, isError, joinBytes, parentOf } from "..
  * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync`, the state on disk of everything
  * written since the last sync is unknown. If the disk was full, all of it may be written again. Any other error stops the node.
  */
-export interface FileHandle {
+export interface FileHandle extends Disposable {
   /** Reads bytes at `position` and returns their number. It is below `into.length` only at the end of the file. */
   readAt(into: Uint8Array, position: number): number;
   /** Writes all of `from` at `position`. */
@@ -13,6 +13,7 @@ export interface FileHandle {
   dataSync(): void;
   sizeBytes(): number;
   truncate(sizeBytes: number): void;
+  /** `using` calls this too. It suits files that are only read, because an error in closing would wrap that of a failed write. */
   close(): void;
 }
 
@@ -131,20 +132,16 @@ export const readLenientText = (files: Pick<Files, "exists" | "open">, path: str
 
 /** Reads a whole file. Throws FileError. */
 export function readBytes(files: Pick<Files, "open">, path: string): Uint8Array {
-  const file = files.open(path, "read");
-  try {
-    // Reads up to the end: files in /proc have a size of 0.
-    const chunks: Uint8Array[] = [];
-    let length: number;
-    do {
-      const chunk = new Uint8Array(chunkBytes);
-      length = file.readAt(chunk, chunks.length * chunkBytes);
-      chunks.push(chunk.subarray(0, length));
-    } while (length === chunkBytes);
-    return joinBytes(chunks);
-  } finally {
-    file.close();
-  }
+  using file = files.open(path, "read");
+  // Reads up to the end: files in /proc have a size of 0.
+  const chunks: Uint8Array[] = [];
+  let length: number;
+  do {
+    const chunk = new Uint8Array(chunkBytes);
+    length = file.readAt(chunk, chunks.length * chunkBytes);
+    chunks.push(chunk.subarray(0, length));
+  } while (length === chunkBytes);
+  return joinBytes(chunks);
 }
 
 /**

@@ -102,4 +102,8 @@ class OwnedFile implements FileHandle {
     this.#open.delete(this);
     this.#file.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }

@@ -47,8 +47,7 @@ export class PosixFiles implements Files {
   readPipe(path: string): Uint8Array | null {
     const stats = unlessMissing(null, () => this.#fs.statSync(path));
     if (stats === null || !isPipe(stats)) return null;
-    const contents = this.#pipes.get(path) ?? attempt(() => drainPipe(path, stats, sleep));
-    this.#pipes.set(path, contents);
+    const contents = this.#pipes.getOrInsertComputed(path, () => attempt(() => drainPipe(path, stats, sleep)));
     if (contents instanceof FileError) throw contents;
     return contents;
   }
@@ -215,6 +214,10 @@ class PosixFile implements FileHandle {
 
   close(): void {
     attempt(() => this.#fs.closeSync(this.#descriptor));
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 }
 

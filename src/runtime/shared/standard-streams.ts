@@ -25,8 +25,7 @@ export function createStandardStreams(streamWriter: StreamWriter): StandardStrea
   // Created on first use, because most applications never see a line from the library.
   const queues = new Map<StandardStream, OutputQueue>();
   const queueOf = (stream: StandardStream): OutputQueue => {
-    const queue = queues.get(stream) ?? createQueue(writerOf(stream, streamWriter));
-    queues.set(stream, queue);
+    const queue = queues.getOrInsertComputed(stream, () => createQueue(writerOf(stream, streamWriter)));
     return queue;
   };
   let out: OutputQueue | undefined;

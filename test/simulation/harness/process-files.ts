@@ -243,4 +243,8 @@ class ProcessFile implements FileHandle {
   close(): void {
     this.#handle.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }

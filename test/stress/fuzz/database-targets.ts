@@ -30,6 +30,7 @@ function fileOf(content: Uint8Array): FileHandle {
       bytes = bytes.slice(0, sizeBytes);
     },
     close: () => undefined,
+    [Symbol.dispose]: () => undefined,
   };
 }
 

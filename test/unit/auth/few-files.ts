@@ -27,6 +27,7 @@ export class FewFiles {
       },
       sizeBytes: () => bytes.length,
       close: () => {},
+      [Symbol.dispose]: () => {},
       writeAt: never,
       dataSync: never,
       truncate: never,

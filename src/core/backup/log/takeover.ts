@@ -273,8 +273,7 @@ export class Takeover {
       if (!replica.mayLoseWrites) throw error;
       if (error instanceof DamagedFileError) return null;
       if (!isIoError(error)) throw error;
-      const sinceMs = this.#failingSinceMs.get(file.key) ?? clock.monotonicMs();
-      this.#failingSinceMs.set(file.key, sinceMs);
+      const sinceMs = this.#failingSinceMs.getOrInsertComputed(file.key, () => clock.monotonicMs());
       if (clock.monotonicMs() - sinceMs < ioRetryMs) throw error;
       return null;
     }

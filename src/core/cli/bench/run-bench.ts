@@ -121,7 +121,7 @@ function connectionOf({ process: system, files, httpClient }: Ports, { values, g
   if (!token.ok) system.writeError(`warning: ${token.error}, so it is ignored\n`);
   const root = given.has("url") ? first.origin + first.pathname.replace(/\/+$/, "") : `http://${values.a}`;
   const login = authorizationOf(user, token.ok ? token.value : "");
-  const isAnonymous = ![...given.keys()].some((name) => name in connectionOptions);
+  const isAnonymous = !given.keys().some((name) => name in connectionOptions);
   const headers = { "Content-Type": "application/json", ...(!isAnonymous && login) };
   try {
     return done({

@@ -7,13 +7,9 @@ const walHeaderBytes = 32;
 /** Returns null if the file is missing or too short. */
 function byteAt(files: Files, path: string, position: number): number | null {
   if (!files.exists(path)) return null;
-  const file = files.open(path, "read");
-  try {
-    const byte = new Uint8Array(1);
-    return file.readAt(byte, position) === 0 ? null : (byte[0] ?? null);
-  } finally {
-    file.close();
-  }
+  using file = files.open(path, "read");
+  const byte = new Uint8Array(1);
+  return file.readAt(byte, position) === 0 ? null : (byte[0] ?? null);
 }
 
 /** Returns why the file at `path`, which is no symbolic link, may lack a part of its database, or null. Throws FileError. */

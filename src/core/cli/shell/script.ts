@@ -246,8 +246,7 @@ export class Script {
   async #askWithRowId(texts: readonly string[], ask: Ask): Promise<readonly Json[]> {
     const { database } = this.#session.client;
     if (database === null || database === protocolTexts.defaultDatabase) return ask(texts);
-    const carried = this.#rowIds.get(database) ?? new CarriedRowId();
-    this.#rowIds.set(database, carried);
+    const carried = this.#rowIds.getOrInsertComputed(database, () => new CarriedRowId());
     const results = await ask(carried.carryInto(texts));
     for (const [at, result] of results.entries()) carried.noteResult(result, texts[at] ?? "");
     return results;

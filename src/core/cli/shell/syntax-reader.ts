@@ -41,11 +41,11 @@ const knownMoves = new Map<State, Moves>();
 function movesOf(from: State): Moves {
   const known = knownMoves.get(from);
   if (known !== undefined) return known;
-  const bySymbol = new Map<string, readonly State[]>();
+  const bySymbol = new Map<string, State[]>();
   const reached = new Set([from]);
   for (const state of reached) {
     if (state.type === "branch") for (const choice of state.choices()) reached.add(choice);
-    if (state.type === "terminal") bySymbol.set(state.symbol, [...(bySymbol.get(state.symbol) ?? []), state.next]);
+    if (state.type === "terminal") bySymbol.getOrInsert(state.symbol, []).push(state.next);
   }
   const moves = { canEnd: reached.has(end), bySymbol };
   knownMoves.set(from, moves);

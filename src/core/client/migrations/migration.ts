@@ -160,8 +160,7 @@ export class Migration {
   #parse(step: KnownStep): ParsedStep {
     try {
       if (step.refusal !== undefined) throw failure("ARGS_INVALID", step.refusal);
-      const parsed = this.#parsed.get(step) ?? parseStep(step.sql);
-      this.#parsed.set(step, parsed);
+      const parsed = this.#parsed.getOrInsertComputed(step, () => parseStep(step.sql));
       return parsed;
     } catch (error) {
       throw inStep(error, step);

@@ -86,9 +86,7 @@ export class CopyErasure {
 
   /** Whether the disk now has the room that a copy was lacking. */
   get hasGainedRoom(): boolean {
-    return [...this.#doubts.values()].some(
-      ({ roomBytes }) => roomBytes !== undefined && roomBytes <= this.#host.roomBytes,
-    );
+    return this.#doubts.values().some(({ roomBytes }) => roomBytes !== undefined && roomBytes <= this.#host.roomBytes);
   }
 
   /**

@@ -132,8 +132,7 @@ export class OutboxSender {
     for (const name of this.#lanes.keys()) if (!pending.has(name)) this.#lanes.delete(name);
     let first: readonly [string, Lane] | null = null;
     for (const name of pending.keys()) {
-      const lane = this.#lanes.get(name) ?? { state: flowingLane, dueMs: 0 };
-      this.#lanes.set(name, lane);
+      const lane = this.#lanes.getOrInsertComputed(name, () => ({ state: flowingLane, dueMs: 0 }));
       if (first === null || lane.dueMs < first[1].dueMs) first = [name, lane];
     }
     return first;

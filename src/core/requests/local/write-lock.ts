@@ -21,7 +21,7 @@ export class WriteLock {
 
   /** Whether a transaction holds any of the locks. */
   get isTaken(): boolean {
-    return this.#first.isTaken || [...this.#named.values()].some((lockQueue) => lockQueue.isTaken);
+    return this.#first.isTaken || this.#named.values().some((lockQueue) => lockQueue.isTaken);
   }
 
   /** Returns whether a write or a transaction waits for one of these locks. */
@@ -84,8 +84,7 @@ export class WriteLock {
   }
 
   #queueOf(name: string): LockQueue {
-    const lockQueue = this.#named.get(name) ?? new LockQueue();
-    this.#named.set(name, lockQueue);
+    const lockQueue = this.#named.getOrInsertComputed(name, () => new LockQueue());
     return lockQueue;
   }
 }

@@ -169,8 +169,7 @@ export class QueuedWrites {
     http.queued_executions_num_stmts_rx += write.statements;
     queue.objects_rx += write.statements;
     if (write.wait) http.queued_executions_wait++;
-    const lane = this.#lanes.get(write.database) ?? new Lane(write.database);
-    this.#lanes.set(write.database, lane);
+    const lane = this.#lanes.getOrInsertComputed(write.database, () => new Lane(write.database));
     void lookup?.then((identity) => {
       write.isHeld = false;
       if (identity !== undefined) write.identity = identity;
@@ -187,7 +186,7 @@ export class QueuedWrites {
   flush(): void {
     if (this.#state !== "open") return;
     this.#state = "flushing";
-    if ([...this.#lanes.values()].some(({ items }) => items.length > 0)) this.#metrics.queue.num_flush++;
+    if (this.#lanes.values().some(({ items }) => items.length > 0)) this.#metrics.queue.num_flush++;
     this.#continueAll();
   }
 

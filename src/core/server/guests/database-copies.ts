@@ -61,7 +61,7 @@ export class DatabaseCopies {
     this.#slots.take(guest);
     const isCurrent = (copy: SharedCopy): boolean =>
       copy.database === database && copy.version === database.version && !copy.lent.isReleased();
-    const shared = [...this.#copies.values()].find(isCurrent);
+    const shared = this.#copies.values().find(isCurrent);
     if (shared !== undefined) return this.#join(guest, shared);
     this.#waiting.set(guest, database);
     this.#context.askForView(database);

@@ -25,8 +25,7 @@ export class LeaderShare {
   take(token: string, bodyBytes: number, signal: AbortSignal): Promise<(() => void) | null> {
     if (signal.aborted) return Promise.resolve(null);
     const slots = Math.min(1 + Math.floor(bodyBytes / slotBytes), callSlotsMax);
-    const calls = this.#tokens.get(token) ?? { slots: 0, waiting: new Set() };
-    this.#tokens.set(token, calls);
+    const calls = this.#tokens.getOrInsertComputed(token, () => ({ slots: 0, waiting: new Set() }));
     return new Promise((resolve) => {
       const count = (taken: number): void => {
         calls.slots += taken;

@@ -307,11 +307,7 @@ const modules = new Map<string, WebAssembly.Module>();
  * result (`v` for none) and one for each parameter.
  */
 export function wasmFunction(types: string, callback: (...values: never[]) => unknown): CallableFunction {
-  let module = modules.get(types);
-  if (module === undefined) {
-    module = new WebAssembly.Module(moduleBytes(types));
-    modules.set(types, module);
-  }
+  const module = modules.getOrInsertComputed(types, () => new WebAssembly.Module(moduleBytes(types)));
   const { f } = new WebAssembly.Instance(module, { e: { f: callback } }).exports;
   assert(typeof f === "function", "the module exports a function");
   return f;

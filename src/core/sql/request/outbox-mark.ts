@@ -81,7 +81,7 @@ const decoder = new TextDecoder();
 /** Encodes rejections as JSON with each message once, such as `[["no such table: t",[0,2]]]`. This is part of the data format. */
 export function encodeRejections(rejections: readonly Rejection[]): string {
   const positions = new Map<string, number[]>();
-  for (const { position, error } of rejections) positions.set(error, [...(positions.get(error) ?? []), position]);
+  for (const { position, error } of rejections) positions.getOrInsert(error, []).push(position);
   return JSON.stringify([...positions]);
 }
 

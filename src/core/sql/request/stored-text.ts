@@ -33,8 +33,7 @@ export class StoredTexts {
   sql(id: number): Uint8Array | null {
     const text = this.byId.get(id);
     if (text === undefined) return null;
-    const sql = this.#encoded.get(text) ?? upToNul(encoder.encode(text));
-    this.#encoded.set(text, sql);
+    const sql = this.#encoded.getOrInsertComputed(text, () => upToNul(encoder.encode(text)));
     return sql;
   }
 }

@@ -182,18 +182,14 @@ export class RowArchive {
     if (sizeBytes === undefined) return true;
     this.writeOut();
     const { files, dir, hasher } = this.#options;
-    const handle = files.open(rowFilePath(dir, file), "read");
-    try {
-      const reader = new PieceReader(handle, hasher, 0);
-      let reached = file - 1;
-      for (let piece = reader.next(); piece !== null; piece = reader.next()) {
-        reached = piece.index;
-        take(piece);
-      }
-      return reader.position === sizeBytes && reached + 1 >= (this.#rowFiles[nth + 1]?.first ?? 0);
-    } finally {
-      handle.close();
+    using handle = files.open(rowFilePath(dir, file), "read");
+    const reader = new PieceReader(handle, hasher, 0);
+    let reached = file - 1;
+    for (let piece = reader.next(); piece !== null; piece = reader.next()) {
+      reached = piece.index;
+      take(piece);
     }
+    return reader.position === sizeBytes && reached + 1 >= (this.#rowFiles[nth + 1]?.first ?? 0);
   }
 
   /** Atomically rewrites a file, if it still exists, passing each piece through `change`. */
@@ -384,34 +380,30 @@ export class RowArchive {
     const { files, dir, hasher } = this.#options;
     const { first, sizeBytes } = present(this.#rowFiles[nth], "the file is known");
     const next = this.#rowFiles[nth + 1];
-    const handle = files.open(rowFilePath(dir, first), "read");
-    try {
-      const known = this.#places.get(keyOf(first, after));
-      const reader = new PieceReader(handle, hasher, known ?? 0);
-      /** The last entry that is known to be in the file. Each file ends with a piece that tells how far it reaches. */
-      let reached = known === undefined ? logIndex(first - 1) : after.index;
-      let from: number | null = null;
-      let to = reader.position;
-      let last: RowPosition = after;
-      while (reader.position < sizeBytes && (from === null || to - from < bytesMax)) {
-        const { position } = reader;
-        const piece = reader.next();
-        if (piece === null) return null;
-        if (piece.rowCount === null) reached = piece.index;
-        if (from === null && hasPiece(after, piece)) continue;
-        from ??= position;
-        to = reader.position;
-        last = behind(piece);
-      }
-      const isEnd = reader.position >= sizeBytes;
-      const end = isEnd ? { index: next === undefined ? this.#through : reached, row: 0 } : last;
-      this.#notePlace(keyOf(first, end), reader.position);
-      const bytes = new Uint8Array(from === null ? 0 : to - from);
-      if (from !== null) handle.readAt(bytes, from);
-      return { type: "pieces", bytes, end };
-    } finally {
-      handle.close();
+    using handle = files.open(rowFilePath(dir, first), "read");
+    const known = this.#places.get(keyOf(first, after));
+    const reader = new PieceReader(handle, hasher, known ?? 0);
+    /** The last entry that is known to be in the file. Each file ends with a piece that tells how far it reaches. */
+    let reached = known === undefined ? logIndex(first - 1) : after.index;
+    let from: number | null = null;
+    let to = reader.position;
+    let last: RowPosition = after;
+    while (reader.position < sizeBytes && (from === null || to - from < bytesMax)) {
+      const { position } = reader;
+      const piece = reader.next();
+      if (piece === null) return null;
+      if (piece.rowCount === null) reached = piece.index;
+      if (from === null && hasPiece(after, piece)) continue;
+      from ??= position;
+      to = reader.position;
+      last = behind(piece);
     }
+    const isEnd = reader.position >= sizeBytes;
+    const end = isEnd ? { index: next === undefined ? this.#through : reached, row: 0 } : last;
+    this.#notePlace(keyOf(first, end), reader.position);
+    const bytes = new Uint8Array(from === null ? 0 : to - from);
+    if (from !== null) handle.readAt(bytes, from);
+    return { type: "pieces", bytes, end };
   }
 
   #notePlace(key: string, position: number): void {

@@ -46,8 +46,7 @@ class Tenures {
     filtered(piece, (name, row, reset) => {
       const ended = this.#ended;
       this.#ended = null;
-      const tenures = this.#byName.get(name) ?? [begun(null)];
-      this.#byName.set(name, tenures);
+      const tenures = this.#byName.getOrInsertComputed(name, () => [begun(null)]);
       const tenure = tenures.at(-1) ?? begun(null);
       if (reset === undefined) tenure.files.add(file);
       else if (reset === "created" && ended?.isRename === true) tenures.splice(-1, 1, begun(ended.tenure));

@@ -45,7 +45,7 @@ export class BackgroundFetches {
 
   /** Returns whether a checkpoint to `index` may begin. An earlier state must not be written into the base file beneath a patch. */
   admitsCheckpoint(index: LogIndex): boolean {
-    if ([...this.#patches.values()].some(({ until }) => index < until)) return false;
+    if (this.#patches.values().some(({ until }) => index < until)) return false;
     this.#patches.clear();
     return true;
   }

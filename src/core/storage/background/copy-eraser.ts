@@ -102,9 +102,8 @@ export class CopyEraser {
 
   /** Returns the reason if the file is corrupt. Retires the instance. */
   #readCatalog(sqlite: Sqlite, name: string): Catalog | string {
-    let file: FileHandle | null = null;
     try {
-      file = this.#ports.files.open(`${this.#ports.dir}/${name}`, "read");
+      using file = this.#ports.files.open(`${this.#ports.dir}/${name}`, "read");
       const catalog = file.sizeBytes() === 0 ? noCatalog : catalogOf(sqlite, new DatabaseFile(file));
       sqlite.retire();
       return catalog;
@@ -112,8 +111,6 @@ export class CopyEraser {
       sqlite.abandon();
       if (isCorruption(error)) return error.message;
       throw error;
-    } finally {
-      file?.close();
     }
   }
 

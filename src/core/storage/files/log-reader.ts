@@ -157,15 +157,11 @@ export class LogReader {
   }
 
   #withSegment<T>(id: SegmentId, act: (open: OpenSegment) => T): T {
-    const handle = this.#files.open(segmentPath(this.#dir, id), "read");
-    try {
-      const bytes = new Uint8Array(segmentHeaderBytes);
-      handle.readAt(bytes, 0);
-      const header = decodeSegmentHeader(bytes, id, this.#hasher);
-      assert(typeof header === "object", `segment ${id} of the log has a header`);
-      return act({ id, salt: header.salt, handle });
-    } finally {
-      handle.close();
-    }
+    using handle = this.#files.open(segmentPath(this.#dir, id), "read");
+    const bytes = new Uint8Array(segmentHeaderBytes);
+    handle.readAt(bytes, 0);
+    const header = decodeSegmentHeader(bytes, id, this.#hasher);
+    assert(typeof header === "object", `segment ${id} of the log has a header`);
+    return act({ id, salt: header.salt, handle });
   }
 }

@@ -44,16 +44,12 @@ class SegmentReader {
   /** Returns the bytes of the segment. They are valid until the next read. */
   read(id: SegmentId, bytesMax = Number.POSITIVE_INFINITY): Uint8Array<ArrayBuffer> {
     if (id === this.#lastId) return this.#buffer.subarray(0, this.#lastBytes);
-    const handle = this.#files.open(segmentPath(this.#dir, id), "read");
-    try {
-      const sizeBytes = Math.min(handle.sizeBytes(), bytesMax);
-      if (this.#buffer.length < sizeBytes) this.#buffer = new Uint8Array(sizeBytes);
-      this.#lastBytes = handle.readAt(this.#buffer.subarray(0, sizeBytes), 0);
-      this.#lastId = id;
-      return this.#buffer.subarray(0, this.#lastBytes);
-    } finally {
-      handle.close();
-    }
+    using handle = this.#files.open(segmentPath(this.#dir, id), "read");
+    const sizeBytes = Math.min(handle.sizeBytes(), bytesMax);
+    if (this.#buffer.length < sizeBytes) this.#buffer = new Uint8Array(sizeBytes);
+    this.#lastBytes = handle.readAt(this.#buffer.subarray(0, sizeBytes), 0);
+    this.#lastId = id;
+    return this.#buffer.subarray(0, this.#lastBytes);
   }
 
   close(): void {

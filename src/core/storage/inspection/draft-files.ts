@@ -140,4 +140,8 @@ class DraftHandle implements FileHandle {
   close(): void {
     this.#origin?.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }

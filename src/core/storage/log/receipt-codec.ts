@@ -129,7 +129,7 @@ const numberReply = (number: number): LoggedReply => ({ forwardId: BigInt(number
  */
 export function encodeReceiptSnapshot(snapshot: ReceiptSnapshot, bytesMax: number): SavedReceipts {
   const { forgottenIndex, trimmed } = snapshot;
-  const trimmedIndex = [...trimmed.values()].reduce((last, own) => Math.max(last, own), 0);
+  const trimmedIndex = trimmed.values().reduce((last, own) => Math.max(last, own), 0);
   let { forgottenSeq } = snapshot;
   const replies: LoggedReply[] = [];
   for (const { id, owner, index, record } of snapshot.items) {

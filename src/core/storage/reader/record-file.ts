@@ -80,15 +80,12 @@ export function everyPart(
 
 /** Opens the file anew, because the main thread removes it when the transaction ends, which must also end the replay. */
 function readPart(files: Files, path: string, position: number, size: number): Uint8Array | null {
-  let file: FileHandle | null = null;
   try {
-    file = files.open(path, "read");
+    using file = files.open(path, "read");
     const bytes = new Uint8Array(size);
     return file.readAt(bytes, position) === size ? bytes : null;
   } catch (error) {
     if (error instanceof FileError) return null;
     throw error;
-  } finally {
-    file?.close();
   }
 }

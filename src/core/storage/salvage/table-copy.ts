@@ -50,7 +50,7 @@ class TableCopy {
   readonly #schema: DamagedSchema;
   /** The trees to which an orphan that was set aside may belong. */
   readonly #contested = new Set<Tree>();
-  readonly #unverifiedPages = new Map<bigint, readonly Uint8Array[]>();
+  readonly #unverifiedPages = new Map<bigint, Uint8Array[]>();
 
   constructor(pages: DamagedPages, target: NewDatabase) {
     this.#source = new DamagedTrees(pages);
@@ -89,7 +89,7 @@ class TableCopy {
     }
     const { isProven } = this.#source.pages;
     findings.push(...restoreRootless(target, schema, (table) => isProven && missing.get(table)?.length === 0));
-    const isComplete = isProven && schema.isWhole && [...missing.values()].every((ranges) => ranges.length === 0);
+    const isComplete = isProven && schema.isWhole && missing.values().every((ranges) => ranges.length === 0);
     const byRoot = new Map(trees.map((tree) => [tree.root, tree]));
     if (!isComplete) this.#source.walkLost((row, root) => this.#keepUnverified(byRoot.get(root), root, row));
     return { findings, missing, schema, unverifiedPages: this.#unverifiedPages };
@@ -106,7 +106,7 @@ class TableCopy {
   #keepPage({ rowId, values, unverified = values }: Row): void {
     const [id, data] = unverified;
     if (rowId === null || rowId <= pgnoMax || unverified.length !== 2 || id !== null || !isBytes(data)) return;
-    this.#unverifiedPages.set(rowId, [...(this.#unverifiedPages.get(rowId) ?? []), data]);
+    this.#unverifiedPages.getOrInsert(rowId, []).push(data);
   }
 
   /** Sets aside a row that lies wholly or partly on lost pages. */

@@ -158,7 +158,7 @@ export class RowCapture implements WriteObserver {
     if (!this.#refresh(connection, catalog)) return;
     this.#rows.enter(database);
     const { tables } = catalog;
-    const isGone = [...before.keys()].some((name) => !tables.has(name));
+    const isGone = before.keys().some((name) => !tables.has(name));
     const created = [...tables.values()].filter(({ name }) => !before.has(name));
     // Subscribers were never told that this table exists, so they could not repeat its DROP.
     if (before.has(migrationsTable) && !tables.has(migrationsTable) && created.length === 0) return;
@@ -305,7 +305,7 @@ function withStoredName(sql: string, tables: TableCatalog["tables"]): string {
   const table = readDefinitionChange(sql)?.table;
   if (table === undefined || tables.has(unquoted(table))) return sql;
   const written = nameOf(table);
-  const stored = [...tables.keys()].find((name) => foldCase(name) === written);
+  const stored = tables.keys().find((name) => foldCase(name) === written);
   return stored === undefined ? sql : sql.slice(0, table.start) + quotedName(stored) + sql.slice(table.end);
 }
 

@@ -174,7 +174,7 @@ export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Prom
   });
   if (sheets.length === 0) throw new Error("the archive has no sheets");
   for (const [kind, read] of Object.entries({ styles: readStyles, sharedStrings: readStrings })) {
-    const named = [...relations.values()].find(({ type }) => type === kind)?.path ?? "";
+    const named = relations.values().find(({ type }) => type === kind)?.path ?? "";
     const part = parts.get(named) ?? parts.get(`xl/${kind.toLowerCase()}.xml`);
     if (part !== undefined) await read(part(), book, allowance);
   }
