@@ -115,6 +115,7 @@ function hexLiteral(text: Uint8Array): Uint8Array | null {
   const digits = end - 1 - (start + 2);
   if (text[end - 1] !== 0x27 || digits < 0 || digits % 2 !== 0) return null;
   const bytes = new Uint8Array(digits / 2);
+  // `setFromHex` would throw for a text such as x'zz'. At 8 to 30 µs each on V8, a body full of them would stall the node.
   for (let i = 0; i < bytes.length; i++) {
     const byte = hexNumber(text, start + 2 + 2 * i, 2);
     if (byte < 0) return null;
