@@ -29,10 +29,6 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer>
   return bytes;
 }
 
-const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-
-export const hexOf = (bytes: Uint8Array): string => bytes.reduce((hex, byte) => hex + hexBytes[byte], "");
-
 /** Compares two strings in constant time, so that timing does not reveal where they differ. */
 export function sameSecret(one: string, other: string): boolean {
   let difference = one.length ^ other.length;

@@ -18,7 +18,7 @@ export {
 } from "./brand.ts";
 export { Budget, mayTakeMore, modestBytes, type ProcessMemory, Reservation } from "./budget.ts";
 export { build } from "./build-info.ts";
-export { copiedBytesMax, equalBytes, hexDigit, hexOf, joinBytes, sameSecret } from "./bytes.ts";
+export { copiedBytesMax, equalBytes, hexDigit, joinBytes, sameSecret } from "./bytes.ts";
 export { cgroupMemoryLimit } from "./cgroups.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
 export * as dataPaths from "./data-paths.ts";

@@ -8,9 +8,8 @@ declare class TextDecoder {
   constructor(label?: string, options?: { fatal?: boolean; ignoreBOM?: boolean });
   decode(bytes?: Uint8Array | ArrayBuffer): string;
 }
-/** Decode and encode base64. Each character of `bytes` is one byte. */
+/** Only for WASM constants, which the ahead-of-time compiler recognizes in this form. */
 declare function atob(encoded: string): string;
-declare function btoa(bytes: string): string;
 interface ErrorConstructor {
   /** Sets the stack to that of now, without the calls from `hidden` on. */
   captureStackTrace(error: object, hidden?: (...parameters: never[]) => unknown): void;
