@@ -11,7 +11,6 @@ import { type Contest, type Contestant, dataDir, runContest } from "./contest.ts
 import { featureContests } from "./features.ts";
 import { heavySqlContests } from "./heavy-sql.ts";
 import { fillLargeTable, largeTableRows } from "./large-table.ts";
-import { hasWrk } from "./load.ts";
 import { figuresOf, merged, selectionOf, summaryOf, withFigures } from "./pages.ts";
 import { quietRows, quietTables, runQuiet } from "./quiet.ts";
 import { readLevelsContest } from "./read-levels.ts";
@@ -134,7 +133,7 @@ function conditions(): string {
     [...chosen, ...chosenQuiet.map(() => ({ contestants }))].some((plan) =>
       plan.contestants.some((contestant) => contestant.name === name),
     );
-  const load = `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; runs: ${runs}; turns: ${turns} of ${turnSeconds} s; rows: ${short(tableRows)}`;
+  const load = `Load: \`wrk\`; runs: ${runs}; turns: ${turns} of ${turnSeconds} s; rows: ${short(tableRows)}`;
   return [
     ...commitAndMachine(values.dir),
     ...(isUsed("Node") ? [`Node: ${process.version}, running the source`] : []),

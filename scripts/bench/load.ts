@@ -1,5 +1,5 @@
-/** Sends load to one URL from a separate process: `wrk` if it is installed, else `client.ts`. */
-import { spawn, spawnSync } from "node:child_process";
+/** Sends load to one URL with `wrk`. */
+import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -40,8 +40,6 @@ export const bodyOf = (...statements: readonly unknown[]): string =>
 /** One thread makes about 70,000 requests a second, less than a node with many cores answers. */
 const wrkThreads = Math.ceil(availableParallelism() / 4);
 
-export const hasWrk: boolean = spawnSync("wrk", ["--version"], { stdio: "ignore" }).error === undefined;
-
 interface RequestTemplate extends Required<Pick<LoadRequest, "body" | "randomMax">> {
   /** Ends before the value of `Content-Length`, which depends on the random numbers. */
   readonly head: string;
@@ -49,7 +47,7 @@ interface RequestTemplate extends Required<Pick<LoadRequest, "body" | "randomMax
   readonly below: number;
 }
 
-export function requestTemplates(host: string, load: Load): readonly RequestTemplate[] {
+function requestTemplates(host: string, load: Load): readonly RequestTemplate[] {
   const credentials = load.authorization === undefined ? "" : `Authorization: ${load.authorization}\r\n`;
   let below = 0;
   return [...(load.mix ?? []), { ...load, share: 1 }].map(({ path, body, share, randomMax = load.randomMax ?? 1 }) => {
@@ -89,7 +87,7 @@ function output([program = "", ...args]: readonly string[]): Promise<string> {
     child.stdout.on("data", (bytes: Buffer) => {
       text += bytes.toString();
     });
-    child.once("error", reject);
+    child.once("error", ({ message }) => reject(new Error(`could not start ${program} (${message}): install it`)));
     child.once("close", (code) =>
       code === 0 ? resolve(text) : reject(new Error(`${program} ended with ${code}: ${text}`)),
     );
@@ -106,10 +104,6 @@ function readResult(text: string): LoadResult {
 /** Sends load for `load.seconds`. Throws if the load could not be made at all. */
 export async function drive(url: string, load: Load): Promise<LoadResult> {
   const { host } = new URL(url);
-  if (!hasWrk) {
-    const client = join(import.meta.dirname, "client.ts");
-    return readResult(await output([process.execPath, client, url, JSON.stringify(load)]));
-  }
   const dir = mkdtempSync(join(tmpdir(), "quolite-load-"));
   try {
     const script = join(dir, "load.lua");
@@ -125,27 +119,5 @@ export async function drive(url: string, load: Load): Promise<LoadResult> {
     return readResult(await output(["wrk", ...counts, "--timeout", "30s", "--script", script, url]));
   } finally {
     rmSync(dir, { recursive: true, force: true });
-  }
-}
-
-/**
- * Returns the length of the response that begins `bytes`, or -1 if more must come. It walks a chunked body chunk by
- * chunk, because the body may contain bytes that look like its end.
- */
-export function responseLength(bytes: Buffer): number {
-  const headEnd = bytes.indexOf("\r\n\r\n");
-  if (headEnd < 0) return -1;
-  const head = bytes.toString("latin1", 0, headEnd).toLowerCase();
-  const length = head.match(/\r\ncontent-length: *(\d+)/)?.[1];
-  let at = headEnd + 4;
-  if (length !== undefined) return bytes.length >= at + Number(length) ? at + Number(length) : -1;
-  if (!head.includes("\r\ntransfer-encoding: chunked")) return at;
-  for (;;) {
-    const lineEnd = bytes.indexOf("\r\n", at);
-    if (lineEnd < 0) return -1;
-    const size = Number.parseInt(bytes.toString("latin1", at, lineEnd), 16);
-    at = lineEnd + 2 + size + 2;
-    if (at > bytes.length) return -1;
-    if (size === 0) return at;
   }
 }

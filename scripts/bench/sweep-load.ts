@@ -6,7 +6,6 @@ import { connect as connectTls } from "node:tls";
 import type { ClusterProcess } from "../../test/support/cluster-process.ts";
 import { adminSecret } from "../../test/support/fixed-key.ts";
 import { type RawResponse, readResponses } from "../../test/support/raw-http.ts";
-import { responseLength } from "./load.ts";
 
 export type HeaderValues = Readonly<Record<string, string>>;
 
@@ -153,4 +152,26 @@ export async function takeTurn(
   if (after.rows - before.rows !== runs * addedRows)
     throw new Error(`expected ${runs * addedRows} new rows, found ${after.rows - before.rows}`);
   return { cpuUs, entries: (after.entries - before.entries) / runs };
+}
+
+/**
+ * Returns the length of the response that begins `bytes`, or -1 if more must come. It walks a chunked body chunk by
+ * chunk, because the body may contain bytes that look like its end.
+ */
+function responseLength(bytes: Buffer): number {
+  const headEnd = bytes.indexOf("\r\n\r\n");
+  if (headEnd < 0) return -1;
+  const head = bytes.toString("latin1", 0, headEnd).toLowerCase();
+  const length = head.match(/\r\ncontent-length: *(\d+)/)?.[1];
+  let at = headEnd + 4;
+  if (length !== undefined) return bytes.length >= at + Number(length) ? at + Number(length) : -1;
+  if (!head.includes("\r\ntransfer-encoding: chunked")) return at;
+  for (;;) {
+    const lineEnd = bytes.indexOf("\r\n", at);
+    if (lineEnd < 0) return -1;
+    const size = Number.parseInt(bytes.toString("latin1", at, lineEnd), 16);
+    at = lineEnd + 2 + size + 2;
+    if (at > bytes.length) return -1;
+    if (size === 0) return at;
+  }
 }

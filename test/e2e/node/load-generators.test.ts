@@ -1,13 +1,14 @@
-import { spawn } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { drive, hasWrk, type Load, randomMark } from "../../../scripts/bench/load.ts";
+import { drive, type Load, randomMark } from "../../../scripts/bench/load.ts";
 import { type Call, takeTurn } from "../../../scripts/bench/sweep-load.ts";
 import { startSite } from "../../../scripts/bench/sweep-sites.ts";
 
-describe("the benchmark's load generators", () => {
+const hasWrk = spawnSync("wrk", ["--version"]).error === undefined;
+
+describe("the benchmark's load generator", () => {
   const load: Load = {
     path: "/db/query?level=none",
     body: `["SELECT ${randomMark}"]`,
@@ -60,21 +61,6 @@ describe("the benchmark's load generators", () => {
       expect(asked).toEqual(all);
     },
   );
-
-  test("the fallback load generator requests every key in its range, and counts error responses", async () => {
-    const asked = await withServer(async (url) => {
-      const client = join(import.meta.dirname, "../../../scripts/bench/client.ts");
-      const child = spawn(process.execPath, [client, url, JSON.stringify(load)], {
-        stdio: ["ignore", "pipe", "inherit"],
-      });
-      let text = "";
-      for await (const bytes of child.stdout) text += String(bytes);
-      const result = JSON.parse(text.replace(/^LOAD /, ""));
-      expect(result.requests).toBeGreaterThan(100);
-      expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
-    });
-    expect(asked).toEqual(all);
-  });
 });
 
 test("a turn of the sweep counts log entries, and fails on a wrong response or a missing row", async () => {
