@@ -18,7 +18,7 @@ function copyrightOf({ text }: ThirdParty): string {
 }
 
 const rows = (await shippedPackages()).map((one) =>
-  `${one.name.padEnd(44)}${one.license.padEnd(14)}${copyrightOf(one)}`.trim(),
+  `${one.name.padEnd(44)}${one.license.padEnd(13)} ${copyrightOf(one)}`.trim(),
 );
 const text = `quolite is under the MIT licence:
 

@@ -24,6 +24,15 @@ const Manifest = z.object({
 /** Its WASM goes beside each bundle. */
 const sqlite = "node_modules/@sqlite.org/sqlite-wasm";
 
+/** Packages without a licence file, and the source files whose first comments have their notices. */
+const noticeFiles = new Map([["@bufbuild/protobuf", ["dist/esm/wire/binary-encoding.js", "dist/esm/wire/varint.js"]]]);
+
+function noticeOf(path: string): string {
+  const [comment] = /^(?:\/\/.*\n)+/.exec(readFileSync(path, "utf8")) ?? [];
+  if (comment === undefined) throw new Error(`expected the notice of a licence at the top of ${path}`);
+  return comment.replace(/^\/\/ ?/gm, "").trim();
+}
+
 /** Returns the packages in bundles, sorted by name. */
 export function thirdParties(root: string, bundles: readonly Metafile[]): readonly ThirdParty[] {
   const dirs = new Set([sqlite]);
@@ -41,7 +50,8 @@ function read(dir: string): ThirdParty {
   const license = manifest.license ?? manifest.licenses.map(({ type }) => type).join(" OR ");
   const file = readdirSync(dir).find((name) => /^licen[cs]e(?:\.\w+)?$/i.test(name));
   const text = file === undefined ? null : readFileSync(join(dir, file), "utf8").replaceAll("\r\n", "\n").trim();
-  return { name: manifest.name, version: manifest.version, license, text };
+  const notices = noticeFiles.get(manifest.name)?.map((path) => noticeOf(join(dir, path)));
+  return { name: manifest.name, version: manifest.version, license, text: text ?? notices?.join("\n\n") ?? null };
 }
 
 /** Returns all licence texts, each once, below the names of its packages. Throws if a package has none. */

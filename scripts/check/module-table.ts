@@ -412,6 +412,7 @@ export const table: Readonly<Record<string, Module>> = {
     packages: ["hono"],
   },
   "api/hrana": {
+    packages: ["@bufbuild/protobuf"],
     modules: ["base", "ports", "sql/words", "sql/request", "sql/results", "api/http"],
     types: ["auth", "service"],
   },
@@ -698,6 +699,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "cli/shell": {
+    packages: ["string-width"],
     modules: [
       "base",
       "ports",

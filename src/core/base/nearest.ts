@@ -30,7 +30,7 @@ export function resembledKey(key: string, candidates: readonly string[], editsMo
   return best === null ? null : (candidates[spellings.indexOf(best)] ?? null);
 }
 
-/** Counts the letters to add, remove or replace, and the neighbors to swap. */
+/** Counts the letters to add, remove or replace, and the neighbors to swap, which Levenshtein's distance counts twice. */
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, at) => at);
   let rowBefore = row;

@@ -27,6 +27,7 @@ SOFTWARE.
 It contains SQLite, which is in the public domain, and the packages below. The file third-party-licenses.txt of the release has
 the texts of their licences. An executable also contains its runtime, Bun or Deno, under the licences that its makers list.
 
+@bufbuild/protobuf                          (Apache-2.0 AND BSD-3-Clause) Copyright 2021-2026 Buf Technologies, Inc.
 @codemirror/autocomplete                    MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
 @codemirror/commands                        MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
 @codemirror/lang-sql                        MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
@@ -71,12 +72,14 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @scure/base                                 MIT           Copyright (c) 2022 Paul Miller
 @sqlite.org/sqlite-wasm                     Apache-2.0
 age-encryption                              BSD-3-Clause  Copyright 2023 The age Authors
+ansi-regex                                  MIT           Copyright (c) Sindre Sorhus
 asn1                                        MIT           Copyright (c) 2011 Mark Cavage,
 aws4fetch                                   MIT           Copyright 2018 Michael Hart
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
 entities                                    BSD-2-Clause  Copyright (c) Felix Böhm
 fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
+get-east-asian-width                        MIT           Copyright (c) Sindre Sorhus
 hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
 jose                                        MIT           Copyright (c) 2018 Filip Skokan
 lodash.camelcase                            MIT           Copyright jQuery Foundation and other contributors
@@ -88,6 +91,8 @@ re2js                                       MIT           Copyright (c) 2023 Ole
 safer-buffer                                MIT           Copyright (c) 2018 Nikita Skovoroda
 saxen                                       MIT           Copyright (c) 2012 Vopilovskii Konstantin
 ssh2                                        MIT           Copyright Brian White.
+string-width                                MIT           Copyright (c) Sindre Sorhus
+strip-ansi                                  MIT           Copyright (c) Sindre Sorhus
 style-mod                                   MIT           Copyright (C) 2018 by Marijn Haverbeke
 tweetnacl                                   Unlicense
 w3c-keyname                                 MIT           Copyright (C) 2016 by Marijn Haverbeke

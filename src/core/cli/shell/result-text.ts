@@ -1,3 +1,4 @@
+import stringWidth from "string-width";
 import { quotedField } from "../../tabular/writing/mod.ts";
 import { goText, isNumber, type Json } from "./verbatim-json.ts";
 
@@ -29,7 +30,7 @@ function boxText({ columns, values }: Rows, hasHeaders: boolean): string {
     (row) => row.map(visible),
   );
   const widths = columns.map((_, column) =>
-    lines.reduce((most, row) => Math.max(most, displayWidth(row[column] ?? "")), 0),
+    lines.reduce((most, row) => Math.max(most, stringWidth(row[column] ?? "")), 0),
   );
   const border = `+${widths.map((width) => `${"-".repeat(width + 2)}+`).join("")}\n`;
   const line = (row: readonly string[]): string =>
@@ -37,7 +38,7 @@ function boxText({ columns, values }: Rows, hasHeaders: boolean): string {
   return border + lines.map((row) => line(row) + border).join("");
 }
 
-const padded = (text: string, width: number): string => text + " ".repeat(Math.max(0, width - displayWidth(text)));
+const padded = (text: string, width: number): string => text + " ".repeat(Math.max(0, width - stringWidth(text)));
 
 const shortEscapes = new Map([
   ["\n", "\\n"],
@@ -51,20 +52,6 @@ export function visible(text: string): string {
     /\p{Cc}/gu,
     (character) => shortEscapes.get(character) ?? `\\x${(character.codePointAt(0) ?? 0).toString(16).padStart(2, "0")}`,
   );
-}
-
-const wide =
-  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/u;
-
-/** Returns the number of columns that a terminal needs for a text. */
-export function displayWidth(text: string): number {
-  if (/^[\x20-\x7e]*$/.test(text)) return text.length;
-  let width = 0;
-  for (const character of text) {
-    if (/\p{M}|\u200b|\u200d|\ufe0f/u.test(character)) continue;
-    width += wide.test(character) ? 2 : 1;
-  }
-  return width;
 }
 
 function csvText({ columns, values }: Rows): string {

@@ -8,12 +8,11 @@ interface JsonObject {
   readonly [name: string]: Json;
 }
 
-/** Repeats only at escapes: a group for each character would overflow the stack in long strings. */
-const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-
 /** Parses JSON and keeps the digits of its numbers. Throws SyntaxError. */
 export function parseVerbatim(text: string): Json {
-  return JSON.parse(text.replace(stringOrNumber, (token) => (token[0] === '"' ? token : `{"#number":"${token}"}`)));
+  return JSON.parse(text, (_name: string, value: unknown, context?: { readonly source?: string }) =>
+    typeof value === "number" ? { "#number": context?.source } : value,
+  );
 }
 
 export const isNumber = (value: Json): value is JsonNumber =>

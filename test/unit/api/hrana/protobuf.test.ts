@@ -132,12 +132,14 @@ describe("requests in protobuf", () => {
     let pauses = 0;
     const json = await protobufToJsonInPieces(pipelineRequest, bytes, mebibyte, async () => void pauses++);
     expect(json.ok && JSON.parse(new TextDecoder().decode(json.value))).toEqual({ baton: "b", requests });
-    // A million fields are read once to see which there are, and once for each of the two members.
-    expect(pauses).toBe(24);
+    // A million fields are read once to find the last value of each member, and once more for the items of the list.
+    expect(pauses).toBe(16);
   });
 
   test.each([
     ["a field length beyond the end of the message", [0x0a, 5, 0x61], "not a protobuf message"],
+    ["a field length of 2^32", [0x0a, 0x80, 0x80, 0x80, 0x80, 0x10], "not a protobuf message"],
+    ["a field length of 2^64", [0x0a, ...new Array<number>(9).fill(0x80), 2], "not a protobuf message"],
     ["an unterminated varint", Array.from({ length: 12 }, () => 0xff), "not a protobuf message"],
     ["a group field", [0x0b, 0x0c], "not a protobuf message"],
     ["a string that is not UTF-8", [0x0a, 1, 0xff], "a string is not valid UTF-8"],

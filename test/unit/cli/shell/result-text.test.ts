@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { displayWidth, rowsText } from "../../../../src/core/cli/shell/result-text.ts";
+import { rowsText } from "../../../../src/core/cli/shell/result-text.ts";
 import { parseVerbatim } from "../../../../src/core/cli/shell/verbatim-json.ts";
 
 const rows = {
@@ -14,7 +14,18 @@ test("the shell's column mode escapes control characters, and aligns wide charac
   expect(rowsText({ columns: ["t"], values: [["日本"], ["a\u001b[2J"]] }, "column")).toBe(
     "+----------+\n| t        |\n+----------+\n| 日本     |\n+----------+\n| a\\x1b[2J |\n+----------+\n",
   );
-  expect(["é", "e\u0301", "👍", "ｱ"].map(displayWidth)).toEqual([1, 1, 2, 1]);
+});
+
+test.each([
+  ["é", 1],
+  ["e\u0301", 1],
+  ["ｱ", 1],
+  ["👍", 2],
+  ["👍🏽", 2],
+  ["❤\ufe0f", 2],
+  ["👨\u200d👩\u200d👧", 2],
+])("the shell's column mode gives %s a width of %i", (text, width) => {
+  expect(rowsText({ columns: ["t"], values: [[text]] }, "column")).toContain(`+-${"-".repeat(width)}-+\n`);
 });
 
 test("the shell's CSV mode quotes only where needed, and its JSON mode keeps all digits and sorts keys", () => {
