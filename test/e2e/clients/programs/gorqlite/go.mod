@@ -1,5 +1,5 @@
 module quolite.test/gorqlite
 
-go 1.21
+go 1.27
 
 require github.com/rqlite/gorqlite v0.0.0-20261020015727-7224ce2bd419
