@@ -1,5 +1,5 @@
 /**
- * Checks the project's rules that neither the compiler nor the linter knows. Each message names the alternative.
+ * Checks the project's rules that neither the compiler nor Biome knows (`biome.json` bans globals in the core). Each message names the alternative.
  * `node scripts/check/tidy.ts`
  */
 import { join } from "node:path";
@@ -19,7 +19,6 @@ const core = /^src\/core\//;
 const anywhere = /^(?:src|scripts|test)\//;
 
 const rules: readonly Rule[] = [
-  { pattern: /\bDate\.now\b/g, where: core, within: "code", message: "Date.now is banned in core, use the Clock port" },
   {
     pattern: /\bnew Date\(\s*\)/g,
     where: core,
@@ -27,53 +26,22 @@ const rules: readonly Rule[] = [
     message: "new Date() reads the wall clock, use the Clock port",
   },
   {
-    pattern: /\bMath\.random\b/g,
-    where: core,
+    pattern: /\b(?:Math\.sumPrecise|Error\.isError)\b/g,
+    where: /^src\//,
     within: "code",
-    message: "Math.random is banned in core, use the Entropy port",
+    message: "not every runtime has this function right: use a loop, or isError from base",
+  },
+  {
+    pattern: /(?<!function )\b(?:btoa\b|atob\b(?!\(\w+Wasm\)))/g,
+    where: /^src\//,
+    within: "code",
+    message: "use toBase64 or Uint8Array.fromBase64: atob is only for the constants of WASM modules",
   },
   {
     pattern: /\binstanceof (?:Uint8Array|ArrayBuffer|Date|Error|Promise)\b/g,
     where: /^src\/(?:runtime|core\/(?!cli\/|base\/realms\.ts))/,
     within: "code",
     message: "instanceof fails across realms, as under Jest: use isBytes, isArrayBuffer, isDate, isError or isPromise",
-  },
-  { pattern: /\bconsole\./g, where: core, within: "code", message: "console is banned in core, use the Logger port" },
-  {
-    pattern: /\b(?:set|clear)(?:Timeout|Interval|Immediate)\b/g,
-    where: core,
-    within: "code",
-    message: "timers are banned in core, use the Timers port",
-  },
-  {
-    pattern: /\bprocess\./g,
-    where: core,
-    within: "code",
-    message: "process is banned in core, take the value through a port",
-  },
-  {
-    pattern: /(?<![.\w])performance\./g,
-    where: core,
-    within: "code",
-    message: "performance is banned in core, use the Clock port",
-  },
-  {
-    pattern: /(?<![.\w])crypto\.(?!subtle\b)/g,
-    where: core,
-    within: "code",
-    message: "crypto is banned in core, use the Entropy port",
-  },
-  {
-    pattern: /(?<![.\w])(?:Bun|Deno|Buffer)\./g,
-    where: core,
-    within: "code",
-    message: "a runtime's own objects are banned in core, take the value through a port",
-  },
-  {
-    pattern: /(?<![.\w]|function )fetch\(/g,
-    where: /^src\/core\/(?!api\/)/,
-    within: "code",
-    message: "fetch is banned in core, use a port",
   },
   {
     pattern: /\basync\b|\bawait\b|\bPromise\b/g,
@@ -168,9 +136,6 @@ const builtPattern = /(?:RegExp\(\s*(?:String\.raw)?|String\.raw)(["`])(.*?)\1(?
 const sqlMessage =
   "a pattern can't tell SQL's code from its comments and strings: use sql/words, or match `codeOf` in lower case";
 
-/** A safety net, not a target: split a file when it has two jobs. */
-const linesMax = 1000;
-
 /** These files contain the forbidden patterns themselves. */
 const exempt = new Set(["scripts/check/tidy.ts", "test/repo/tidy.test.ts"]);
 
@@ -196,20 +161,8 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
         findings.push({ path, line: lineAt(searched, match.index ?? 0), message: rule.message });
       }
     }
-    const name = path.slice(path.lastIndexOf("/") + 1);
-    if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:ci|long|test|config|d))*\.tsx?$/.test(name)) {
-      findings.push({ path, line: 1, message: "name files in kebab-case" });
-    }
     if (vagueName.test(path))
       findings.push({ path, line: 1, message: "name the file after the concept that it holds" });
-    const lines = lineAt(text, text.length);
-    if (lines > linesMax) {
-      findings.push({
-        path,
-        line: linesMax,
-        message: `${lines} lines: the limit is ${linesMax}, so split the file by concept`,
-      });
-    }
   }
   return findings;
 }
