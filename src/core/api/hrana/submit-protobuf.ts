@@ -16,8 +16,8 @@ const chunkBytesMin = 64 * 1024;
 /**
  * Runs the requests in a protobuf body by converting them to the equivalent JSON. Errors are JSON.
  *
- * This way threads, sessions and peers handle only one format. The conversion takes 3 to 4 % of the processor time of a point read
- * or a single insert, and 14 to 20 % of a batch of 100 inserts. Saving that time would take a second summarizer and a second parser.
+ * This way threads, sessions and peers handle only one format. The conversion takes about 5 % of the processor time of a point read
+ * or a single insert, and about a fifth of a batch of 100 inserts. Saving that time would take a second summarizer and a second parser.
  */
 export const submitProtobuf: SubmitBody = async (format, body, access, context) => {
   const { config, bodyMemory } = context;

@@ -64,6 +64,7 @@ function writeReplacing(
   write(text.subarray(from));
 }
 
+/** `toHex` would need two strings of twice the BLOB's length, and takes three times as long for 16 bytes. */
 function writeBlob(output: ByteOutput, bytes: Uint8Array): void {
   output.ascii("X'");
   output.reserve(bytes.length * 2 + 1);

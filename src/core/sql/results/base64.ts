@@ -3,7 +3,10 @@ import type { ByteOutput } from "./byte-output.ts";
 const alphabet = new TextEncoder().encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 const padding = 0x3d;
 
-/** Writes bytes as standard base64, without checking the output's size limit. */
+/**
+ * Writes bytes as standard base64, without checking the output's size limit. `toBase64` would need a string as long as the BLOB, and takes
+ * 0.2 to 0.8 µs instead of 0.08 for 16 bytes.
+ */
 export function putBase64(output: ByteOutput, source: Uint8Array, isPadded = true): void {
   output.reserve(Math.ceil(source.length / 3) * 4);
   const { bytes } = output;
