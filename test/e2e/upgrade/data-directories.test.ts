@@ -297,6 +297,22 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
     });
   }
 
+  if (hasDevice && release === lastCommit) {
+    test("a leader keeps no log for an outbound-only member from an earlier release", async () => {
+      const tempDir = workspace();
+      unpack(release, "secured", tempDir);
+      const hub = await member("secured", anyRuntime, tempDir, 19_411);
+      await hub.start([...clusterKeyFlags(), "-raft-log-segment", "1048576", "-raft-snap", "1"]);
+      await asAdmin(hub, "/db/execute", ["CREATE TABLE ballast(data)"]);
+      const insert = "INSERT INTO ballast VALUES(randomblob(300000))";
+      for (let count = 0; count < 20; count++) await asAdmin(hub, "/db/execute", [insert]);
+      await asAdmin(hub, "/snapshot", {});
+      // For a member that may return, it would keep four segments.
+      const segments = () => readdirSync(join(hub.dir, "log")).filter((name) => name.endsWith(".log"));
+      await eventually(() => expect(segments().length).toBeLessThanOrEqual(2));
+    });
+  }
+
   if (guests !== undefined) {
     test("a killed guest from an earlier release serves its copy without its hub, and then follows the hub", async () => {
       const { hub, guest } = await launchGuest(release, "guest", guests.secret);

@@ -55,7 +55,7 @@ test("outbound-only members become guests before or after the upgrade of their v
   });
 
   await asAdmin(oldVoter, "/leader?wait=true", { id: newVoter.id });
-  expect(await cluster.leader(() => [oldVoter, newVoter])).toBe(newVoter);
+  await eventually(async () => expect((await asAdmin(oldVoter, "/cluster")).leader).toBe(newVoter.id));
   await sell(oldVoter);
   await expectSales(early, 2);
   const absent = { reachable: false, error: expect.stringContaining(steps) };
