@@ -4,7 +4,6 @@ const programs: Readonly<Record<string, readonly string[]>> = {
   bench: [
     "catch-up",
     "edge",
-    "fleet",
     "guests",
     "import",
     "keys",

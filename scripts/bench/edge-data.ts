@@ -1,4 +1,4 @@
-/** The data of the benchmarks `edge`, `fleet`, `guests` and `tenant-guests`. */
+/** The data of the benchmarks `edge`, `guests` and `tenant-guests`. */
 import { setTimeout as pause } from "node:timers/promises";
 import { adminToken } from "../../test/support/cluster-key.ts";
 import type { MemberProcess } from "../../test/support/cluster-process.ts";

@@ -66,14 +66,9 @@ export class SlowLink {
     this.shape = shape;
   }
 
-  /**
-   * Returns an address that leads over the link to a port, which is at the site or on the other side. If several sites dial the same
-   * address, `carrier` chooses the link of each new connection.
-   */
-  async addressOf(targetPort: number, side: Side, carrier = (): SlowLink => this): Promise<string> {
-    const server = createServer({ noDelay: true, allowHalfOpen: true }, (near) =>
-      carrier().#carry(near, targetPort, side),
-    );
+  /** Returns an address that leads over the link to a port, which is at the site or on the other side. */
+  async addressOf(targetPort: number, side: Side): Promise<string> {
+    const server = createServer({ noDelay: true, allowHalfOpen: true }, (near) => this.#carry(near, targetPort, side));
     this.#servers.push(server);
     const port = await freePort();
     await once(server.listen(port, "127.0.0.1"), "listening");
