@@ -1,4 +1,4 @@
-/** Upgrades a cluster of an earlier release node by node, while clients write to it. */
+/** Upgrades a cluster of the last release node by node, and rolls some nodes back, while clients write to it. */
 import { expect } from "vitest";
 import { fillBig } from "../../support/catch-up-run.ts";
 import { ask, eventually, expectMembers, handOver, idleCluster, numberOf } from "../../support/cluster-fixture.ts";
@@ -10,10 +10,10 @@ const megabytes = 68;
 /** Limit for a machine that is busy with other things. */
 export const startTimeoutMs = 120_000;
 
-/** Stops a node, if it runs, and starts it from this checkout. */
-export async function upgrade(node: MemberProcess): Promise<void> {
+/** Stops a node, if it runs, and starts it with its directory from a checkout, by default this one. */
+export async function restartFrom(node: MemberProcess, checkout?: string): Promise<void> {
   if (node.isUp) expect(await node.stop()).toBe(0);
-  node.checkout = undefined;
+  node.checkout = checkout;
   await node.start([], startTimeoutMs);
 }
 
@@ -42,7 +42,7 @@ export async function upgradeUnderLoad(checkout: string): Promise<void> {
   await Promise.all([join(n2, n1), join(n3, n1)]);
   const clients = await CheckedClients.start(cluster);
 
-  await upgrade(n2);
+  await restartFrom(n2);
   // On a busy machine n1 may have lost its majority meanwhile.
   await handOver(cluster, n1);
   const { nodes } = JSON.parse((await ask(n2, "/cluster")).text);
@@ -53,7 +53,7 @@ export async function upgradeUnderLoad(checkout: string): Promise<void> {
   await join(n4, n3);
   await n1.kill();
   await cluster.leader();
-  await upgrade(n1);
+  await restartFrom(n1);
 
   await handOver(cluster, n3);
   await handOver(cluster, n4);
@@ -65,8 +65,14 @@ export async function upgradeUnderLoad(checkout: string): Promise<void> {
   await n4.kill();
   await cluster.leader();
 
-  await upgrade(n3);
-  await upgrade(n5);
+  // One node is rolled back after it has fetched a snapshot and was killed, and another after a checkpoint and a clean stop.
+  await restartFrom(n4, checkout);
+  expect((await ask(n2, "/snapshot", { method: "POST" })).status).toBeLessThan(300);
+  await restartFrom(n2, checkout);
+  await handOver(cluster, n4);
+
+  for (const node of [n2, n3, n4]) await restartFrom(node);
+  await restartFrom(n5);
   await expectMembers(await cluster.leader(), ["n1", "n2", "n3", "n4", "n5"]);
   await clients.expectAll();
   const { databases } = JSON.parse((await ask(n5, "/databases")).text);
