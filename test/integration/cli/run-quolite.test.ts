@@ -22,10 +22,7 @@ async function run(...commandLine: string[]) {
   const result = { code: -1, out: "", error: "", seen: new Set<string>() };
   const request: HttpClient["request"] = async ({ method, url, headers, body, tls }) => {
     result.seen.add(`${new URL(url).origin} ${new Headers(headers).get("authorization")} ${tls?.authorities}`);
-    const isRefused = url.startsWith("http://secured/") && !new Headers(headers).has("authorization");
-    const response = isRefused
-      ? new Response("", { status: 401 })
-      : await db.fetch(url, { method, body } as RequestInit);
+    const response = await db.fetch(url, { method, body } as RequestInit);
     return {
       status: response.status,
       statusText: "",
@@ -156,14 +153,14 @@ test.each([
   expect(await run(...args)).toMatchObject({ code, out: "", error: expect.stringContaining(text) });
 });
 
-test("bench ignores a malformed QUOLITE_TOKEN with a warning", async () => {
+test("bench refuses a malformed QUOLITE_TOKEN", async () => {
   token = "two\nlines";
   onTestFinished(() => {
     token = "secret";
   });
   expect(await run("bench", "-n", "1", "DROP TABLE IF EXISTS absent")).toMatchObject({
-    code: 0,
-    error: expect.stringContaining("warning: QUOLITE_TOKEN"),
+    code: 2,
+    error: expect.stringContaining("QUOLITE_TOKEN"),
   });
 });
 
@@ -176,11 +173,8 @@ test(".status shows each thread as a block", async () => {
   expect((await run("sql", ".status memory")).out).toMatch(/threads:\n {4}0:\n(?: {6}.*\n)* {6}role: main\n/);
 });
 
-test.each([
-  ["open", ["null"]],
-  ["secured", ["null", "Bearer secret"]],
-])("bench -a %s sends the credentials %j", async (host, sent) => {
-  const { code, seen } = await run("bench", "-a", host, "-n", "2", "DROP TABLE IF EXISTS absent");
+test("bench sends QUOLITE_TOKEN from its first request on", async () => {
+  const { code, seen } = await run("bench", "-a", "node", "-n", "2", "DROP TABLE IF EXISTS absent");
   expect(code).toBe(0);
-  expect([...seen]).toEqual(sent.map((header) => `http://${host} ${header} undefined`));
+  expect([...seen]).toEqual(["http://node Bearer secret undefined"]);
 });

@@ -117,15 +117,12 @@ function connectionOf({ process: system, files, httpClient }: Ports, { values, g
   const { first, user } = urls.value;
   if (!/^https?:$/.test(first.protocol)) return failed(`expected http: or https: in -url, found ${first.protocol}`);
   const token = user !== "" || values.a.includes("@") ? done("") : readToken(system);
-  // A node without authentication can still be measured.
-  if (!token.ok) system.writeError(`warning: ${token.error}, so it is ignored\n`);
+  if (!token.ok) return token;
   const root = given.has("url") ? first.origin + first.pathname.replace(/\/+$/, "") : `http://${values.a}`;
-  const login = authorizationOf(user, token.ok ? token.value : "");
-  const isAnonymous = !given.keys().some((name) => name in connectionOptions);
-  const headers = { "Content-Type": "application/json", ...(!isAnonymous && login) };
+  const headers = { "Content-Type": "application/json", ...authorizationOf(user, token.value) };
   try {
     return done({
-      httpClient: isAnonymous && "Authorization" in login ? loggingInOnDemand(httpClient, login) : httpClient,
+      httpClient,
       root,
       database: databaseOf(values) || null,
       headers,
@@ -134,22 +131,6 @@ function connectionOf({ process: system, files, httpClient }: Ports, { values, g
   } catch (cause) {
     return failed(messageOf(cause));
   }
-}
-
-/** Adds `login` from the first 401 on, so that a token for another cluster or database can't affect a test that needs none. */
-function loggingInOnDemand(client: HttpClient, login: Connection["headers"]): Connection["httpClient"] {
-  let needsLogin = false;
-  return {
-    async request(request, signal) {
-      if (!needsLogin) {
-        const response = await client.request(request, signal);
-        if (response.status !== 401) return response;
-        needsLogin = true;
-        await response.body.cancel();
-      }
-      return client.request({ ...request, headers: { ...request.headers, ...login } }, signal);
-    },
-  };
 }
 
 const urlOf = ({ root, database }: Connection, path: string): string => withDatabase(root + path, database);
