@@ -1,6 +1,5 @@
 /**
- * The stored forms of key records, in log entries and in saved receipts. All releases since 0.3.0 read them, so every calculation here is
- * part of the data format.
+ * The stored forms of key records, in log entries and in saved receipts. Every calculation here is part of the data format.
  *
  * A record is stored as a `LoggedReply` whose forward ID is the record's ID. Each kind has the layout of a receipt:
  *
@@ -9,12 +8,12 @@
  * | receipt     | odd  | itself                                                                                      |
  * | uncommitted | odd  | a receipt with half a number less, which sorts between its write and the previous one       |
  * | renamed     | even | a receipt with the source's scope as its digest                                             |
- * | loaded      | even | a failed receipt with the index as its number; to 0.3.0, a rename to a name that nobody has |
+ * | loaded      | even | a failed receipt with the index as its number                                               |
  */
 
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Receipt } from "../../sql/results/mod.ts";
-import { isOfWrite, type KeyRecord, type LoggedRecord, noAnswer, type ReceiptSnapshot } from "./key-records.ts";
+import { type KeyRecord, type LoggedRecord, noAnswer, type ReceiptSnapshot } from "./key-records.ts";
 import { decodeReplies, encodeReplies, type LoggedReply, receiptHeadBytes, receiptMark } from "./logged-replies.ts";
 
 /** An encoded `ReceiptSnapshot`, for the file `receipts` and for a node that installs a snapshot. */
@@ -25,7 +24,7 @@ export interface SavedReceipts {
 }
 
 const at = { failed: 1, owner: 2, size: 4, seq: 8, digest: 16, answer: receiptHeadBytes } as const;
-/** Added to the size in a receipt with a hashed subject. Older releases never look such a receipt up, and save its size unchanged. */
+/** Added to the size in a receipt with a hashed subject. A leader of 0.8.0 that finds one hashes its keys even while a member is away. */
 const hashedMark = 2 ** 31;
 
 /** Returns the even number that stands for a database's name. */
@@ -118,33 +117,24 @@ export const renameRecordOf = (name: string, source: string): LoggedReply =>
 export const loadRecordOf = (database = ""): LoggedReply =>
   recordReply(recordIdOf(subjects.load, scopeOf(database)), encodeKeyRecord({ type: "loaded", index: 0 }));
 
-/** A number is stored as a forward ID without a response, which 0.3.0 skips. */
+/** A number is stored as a forward ID without a response. */
 const numberReply = (number: number): LoggedReply => ({ forwardId: BigInt(number), response: null });
 
-/**
- * Each item follows its index. At the end come `forgottenIndex` and the pairs of `trimmed`. Answers beyond `bytesMax` are left out.
- *
- * 0.4.0 reads only the last number of a run, and relies on having lost the oldest items only. So each run ends with a number for it:
- * 0 makes it skip an item that is not newer than all evicted ones, and the very last is its `forgottenIndex`.
- */
+/** Each item follows its index. At the end come `forgottenIndex` and the pairs of `trimmed`. Answers beyond `bytesMax` are left out. */
 export function encodeReceiptSnapshot(snapshot: ReceiptSnapshot, bytesMax: number): SavedReceipts {
-  const { forgottenIndex, trimmed } = snapshot;
-  const trimmedIndex = trimmed.values().reduce((last, own) => Math.max(last, own), 0);
-  let { forgottenSeq } = snapshot;
-  const replies: LoggedReply[] = [];
-  for (const { id, owner, index, record } of snapshot.items) {
-    replies.push(numberReply(Math.min(index, snapshot.index)));
-    if (index <= trimmedIndex) {
-      replies.push(numberReply(0));
-      if (isOfWrite(record)) forgottenSeq = Math.max(forgottenSeq, record.seq);
-    }
-    replies.push(recordReply(id, encodeKeyRecord(record, owner)));
-  }
-  const ending = [forgottenIndex, ...[...trimmed].flat(), Math.max(forgottenIndex, trimmedIndex)].map(numberReply);
+  const { forgottenIndex, forgottenSeq, trimmed } = snapshot;
+  const replies = snapshot.items.flatMap(({ id, owner, index, record }) => [
+    numberReply(Math.min(index, snapshot.index)),
+    recordReply(id, encodeKeyRecord(record, owner)),
+  ]);
+  const ending = [forgottenIndex, ...[...trimmed].flat()].map(numberReply);
   return { index: snapshot.index, forgottenSeq, replies: encodeReplies([...replies, ...ending], bytesMax) };
 }
 
-/** 0.3.0 saved no numbers, so its items and its evictions are all dated to the snapshot's entry. */
+/**
+ * Receipts saved by 0.3.0 have no numbers, so their items and evictions are all dated to the snapshot's entry. Those saved by 0.5.0 to 0.8.0
+ * may have a further number before an item and at the end, which is ignored.
+ */
 export function decodeReceiptSnapshot({ index, forgottenSeq, replies }: SavedReceipts): ReceiptSnapshot {
   const items: LoggedRecord[] = [];
   let numbers: LogIndex[] = [];
