@@ -12,8 +12,6 @@ function gapOf({ id, status, omitted = 0 }: Coverage): string | null {
   switch (status) {
     case "ok":
       return omitted === 0 ? null : `${id} has left out ${counted(omitted, "row")}.`;
-    case "unsupported":
-      return `${id} runs an older release, so its statements are unknown.`;
     case "unreachable":
       return `${id} does not answer, so its statements are unknown.`;
   }

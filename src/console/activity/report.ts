@@ -17,7 +17,7 @@ export interface Running {
 /** Whether a member has contributed to a list. */
 export interface Coverage {
   readonly id: string;
-  readonly status: "ok" | "unsupported" | "unreachable";
+  readonly status: "ok" | "unreachable";
   readonly writer_stalled_ms?: number;
   readonly omitted?: number;
 }

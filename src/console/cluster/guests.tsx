@@ -11,8 +11,8 @@ interface Guest
   extends Readonly<Record<"name" | "addr" | "version" | "node" | "connected_at", string>>,
     Readonly<Record<"lag_entries" | "lag_ms", number>> {
   readonly copying: boolean;
-  readonly outbox_pending?: number;
-  readonly outbox_rejected?: number;
+  readonly outbox_pending: number;
+  readonly outbox_rejected: number;
 }
 
 interface Member {
@@ -73,7 +73,7 @@ function lagText(guest: Guest): string {
   return `${durationText(lagMs)}, ${grouped(entries)} ${entries === 1 ? "entry" : "entries"}`;
 }
 
-function outboxText({ outbox_pending: pending = 0, outbox_rejected: rejected = 0 }: Guest): string {
+function outboxText({ outbox_pending: pending, outbox_rejected: rejected }: Guest): string {
   const counts = Object.entries({ pending, rejected }).filter(([, count]) => count > 0);
   return counts.map(([state, count]) => `${grouped(count)} ${state}`).join(", ");
 }

@@ -1,5 +1,5 @@
 import { done } from "../base/mod.ts";
-import { type Consistency, type Database, failure, linearizable } from "../client/mod.ts";
+import { type Consistency, type Database, failure } from "../client/mod.ts";
 import type { DatabaseNode } from "./node-transport.ts";
 
 /** A running node, and a function that wraps it in a `Database`. */
@@ -13,8 +13,8 @@ export interface Started {
 /** A data directory that this process has open. Other versions of the package share it, so its shape must not change. */
 interface SharedDir {
   readonly flags: string;
-  /** Returns another database on the same node, or null if the node has stopped. Older versions have no `consistency`. */
-  share(consistency?: Consistency): Promise<Database | null>;
+  /** Returns another database on the same node, or null if the node has stopped. */
+  share(consistency: Consistency): Promise<Database | null>;
 }
 
 /** The registry is global, because bundlers and hot reloading may evaluate this module several times in one process. */
@@ -52,7 +52,7 @@ function sharedDir(flags: string, starting: Promise<Started>, forget: () => void
     .then(forget, forget);
   return {
     flags,
-    async share(consistency = linearizable) {
+    async share(consistency) {
       const { node, databaseOf } = await starting.catch(async (error) => {
         await forgotten;
         throw error;

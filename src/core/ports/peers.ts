@@ -122,7 +122,7 @@ export const guestSubprotocol = "quolite-replica";
 /** A longer message ends the connection. */
 export const guestMessageBytesMax = 64 * 1024;
 /**
- * The size of the messages that are sent. Releases up to 0.7.0 and some proxies notice only whole messages, so one must cross a thin link
+ * The size of the messages that are sent. Some proxies notice only whole messages, so one must cross a thin link
  * before they give up. With smaller ones, a hub would read more slowly, because it charges a guest for each.
  */
 export const guestMessageBytes = 8 * 1024;

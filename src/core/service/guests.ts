@@ -15,9 +15,9 @@ export interface GuestRow {
   readonly lag_ms: number;
   /** True while it downloads the database, or waits for its turn to do so. */
   readonly copying: boolean;
-  /** As the device has last reported them. Members up to 0.7.0 leave both out. */
-  readonly outbox_pending?: number;
-  readonly outbox_rejected?: number;
+  /** As the device has last reported them. */
+  readonly outbox_pending: number;
+  readonly outbox_rejected: number;
 }
 
 /** The guests of one member. */

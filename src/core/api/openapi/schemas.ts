@@ -242,7 +242,7 @@ const administration: Members = {
   Cluster: object(clusterReport),
   ClusterEvent: anyOf(object({ type: choice("cluster"), ...clusterReport }), ref("Event")),
   AskedNode: object(
-    { id: string, status: choice("ok", "unsupported", "unreachable") },
+    { id: string, status: choice("ok", "unreachable") },
     {
       error: described(string, "Why the node is not included."),
       writer_stalled_ms: integer,

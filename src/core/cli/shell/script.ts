@@ -16,7 +16,7 @@ const commit = /^(?:commit|end)\b/;
 const rollback = /^rollback\b(?!.* to )/;
 const write = /^(?:insert|replace|update|delete|create|drop|alter)\b/;
 const returnsRows = /^(?:select|with|values|explain|pragma(?!.*=))\b|\breturning\b/;
-/** A write that a node may take for a query. Of a text that begins with one, rqlite and releases up to 0.6.0 run only the last statement. */
+/** A write that a node may take for a query. Of a text that begins with one, rqlite runs only the last statement. */
 const queryLike = /\breturning\b|^(?:create|drop) trigger if\b/;
 /** Settings of a connection that change what statements do. A node keeps them for one request. */
 const keptSettings = [

@@ -59,7 +59,7 @@ const tools: readonly Tool[] = [
     table: "goose_db_version",
     columns: ["id", "version_id", "is_applied"],
     name: "version_id",
-    // Older releases record a rollback as a further row.
+    // Older versions of goose record a rollback as a further row.
     where: "version_id AND is_applied AND id IN (SELECT max(id) FROM goose_db_version GROUP BY version_id)",
   },
   {

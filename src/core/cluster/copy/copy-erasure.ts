@@ -2,7 +2,7 @@
  * Erases dropped databases from a node's saved copies.
  *
  * A copy may be all that is left of databases that the cluster has *lost*, for example in a restore. So an erasure takes only those that
- * are in the record of drops, and never deletes a copy. That record lacks the drops of older releases and of lost histories, and some
+ * are in the record of drops, and never deletes a copy. That record lacks the drops from before it began and of lost histories, and some
  * copies can't be rewritten. Such a copy stays and is a *doubt*, which `/erase` reports in place of success until the operator deletes it.
  */
 import { dataPaths, friendlySize, type LogIndex, logIndex } from "../../base/mod.ts";

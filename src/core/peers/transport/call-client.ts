@@ -340,7 +340,7 @@ export class CallClient implements ConnectionEvents {
         return null;
       case "unanswered":
         this.#finish(call, frame.reason);
-        call.unanswered(frame.reason, decodeReasonCode(tail, frame.reason));
+        call.unanswered(frame.reason, decodeReasonCode(tail));
         return null;
       case "chunk":
         progressed(call, this.#usedAtMs);
@@ -457,4 +457,4 @@ function progressed(call: ClientCall, atMs: number): void {
 }
 
 const withCode = (error: CallError, tail: Uint8Array): CallError =>
-  error.type === "refused" ? { ...error, code: decodeReasonCode(tail, error.message) } : error;
+  error.type === "refused" ? { ...error, code: decodeReasonCode(tail) } : error;

@@ -13,7 +13,6 @@ export function encodeProgressReport({ isCongested, bytesPerMs }: ProgressReport
 }
 
 /** Returns null for an empty payload. */
-export function decodeProgressReport([flag, low, high]: Uint8Array): ProgressReport | null {
-  if (flag === undefined) return null;
+export function decodeProgressReport([flag, low, high]: Uint8Array): ProgressReport {
   return { isCongested: flag === 1, bytesPerMs: low === undefined || high === undefined ? null : low | (high << 8) };
 }

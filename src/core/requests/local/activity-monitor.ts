@@ -155,7 +155,7 @@ export class ActivityMonitor implements LocalActivity {
     return (await this.#parts.confirmLeadership()) && cluster.term === term ? here : mayHaveMoved;
   }
 
-  /** Each write of a batch has its own ID, so that a late cancellation can't hit the next one. Older nodes route only IDs of this form. */
+  /** Each write of a batch has its own ID, so that a late cancellation can't hit the next one. */
   #idOf(name: string, { batchPlace }: Activity): string {
     return `${this.#idPrefix}${batchPlace === undefined ? "" : `q${batchPlace}`}-${name}`;
   }

@@ -48,7 +48,7 @@ export class BatchWriter {
     this.#log = log;
   }
 
-  /** Writes a batch in rounds, because a database's time limit, an administrator or an older leader may stop it. Each round settles at least one write. */
+  /** Writes a batch in rounds, because a database's time limit or an administrator may stop it. Each round settles at least one write. */
   async write(batch: Batch, signal: AbortSignal): Promise<BatchOutcome> {
     const faults = new Map<string, readonly number[]>();
     let left: readonly number[] | undefined;

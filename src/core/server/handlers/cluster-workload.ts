@@ -58,7 +58,7 @@ interface Answers {
 }
 
 interface Silence {
-  readonly status: "unsupported" | "unreachable";
+  readonly status: "unreachable";
   readonly error: string;
   /** True if the member may have acted on the question. */
   readonly mayHaveArrived?: boolean;
@@ -145,9 +145,7 @@ export class ClusterWorkload {
     if (member === undefined) return endReply(id, { type: "not-found" });
     const asked = await this.#ask(member, { type: "end", id }, caller);
     if (asked.status === "ok") return endReply(id, asked.answer);
-    // A release without the call has issued no IDs.
-    if (asked.status === "unsupported") return endReply(id, { type: "not-found" });
-    const reason = `node ${member.id} is ${asked.status}: ${asked.error}`;
+    const reason = `node ${member.id} is unreachable: ${asked.error}`;
     if (asked.mayHaveArrived) return endReply(id, { type: "unknown", reason });
     return unavailable(`${reason}; nothing was ended, and it is unknown whether the request still runs`);
   }
@@ -158,7 +156,6 @@ export class ClusterWorkload {
     if (member === undefined) return null;
     const asked = await this.#ask(member, { type: "end", id: correlationId }, caller);
     if (asked.status === "ok") return asked.answer;
-    if (asked.status !== "unreachable") return null;
     return { type: "unknown", reason: `node ${member.id}, which takes part in it, is unreachable: ${asked.error}` };
   }
 
@@ -243,7 +240,6 @@ export function silenceOf(result: Exclude<CallResult<"workload" | "guests">, { t
   if (result.type !== "failed")
     return { status: "unreachable", error: result.reason, mayHaveArrived: result.type === "unanswered" };
   const { error } = result;
-  if (error.type === "unsupported") return { status: "unsupported", error: "its version of quolite is too old" };
   if (error.type === "unauthorized") return { status: "unreachable", error: "it does not accept these credentials" };
   return { status: "unreachable", error: error.type === "refused" ? error.message : "it is starting or stopping" };
 }

@@ -21,7 +21,7 @@ export async function guestsOf(
   const result = await host.network.call(addr, "guests", {}, { timeoutMs, isTransfer: true });
   if (result.type !== "answered") {
     const { status, error } = silenceOf(result);
-    return status === "unsupported" ? { status: "ok", rows: [] } : { status, error };
+    return { status, error };
   }
   try {
     return { status: "ok", rows: await readJsonBody<readonly GuestRow[]>(result.body) };

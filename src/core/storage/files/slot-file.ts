@@ -53,7 +53,7 @@ export class SlotFile {
     try {
       const { value } = slot;
       if (value !== null) file.#write(value);
-      // Files written by older releases may have a hole where the next slot belongs.
+      // A stored file may have a hole where the next slot belongs.
       if (value !== null && (!value.hasBothCopies || bytes.length < slotFileBytes)) file.save(value.payload);
       // Remove the remains of a first save that was interrupted.
       const isLitter = value === null && !equalBytes(bytes, blankFile.subarray(0, bytes.length));

@@ -106,7 +106,7 @@ test.each<[string, (NodeResponse | typeof reset)[], string]>([
   ["a proxy's page", [{ ...ok, headers: new Map([["content-type", "text/html"]]) }], "unknown kkk"],
   ["a proxy that recovers", [gateway, ok], "200 kk"],
   ["a node's 503", [busy], "503 kkk"],
-  ["an old node's 503", [response(503, "leader not found\n")], "503 kkk"],
+  ["rqlite's 503", [response(503, "leader not found\n")], "503 kkk"],
   ["a node's 503 after a proxy's", [gateway, busy], "unknown kkk"],
   ["a refusal", [response(401, "")], "401 k"],
   ["a refusal after a loss", [reset, response(401, "")], "unknown kkk"],
