@@ -15,14 +15,15 @@ const safeDigitsMax = 15;
 /** For a longer run of bytes without an escape, `indexOf` and `copyWithin` are faster than a loop. */
 const shortRunBytes = 128;
 
-/** The character for the letter of each short escape, or 0. */
-const shortEscapes = Uint8Array.from({ length: 256 }, (_, letter) =>
-  '"\\/\b\f\n\r\t'.charCodeAt('"\\/bfnrt'.indexOf(String.fromCharCode(letter))),
-);
+/** Returns a lookup table from each byte to its index in `characters`, or -1. */
+const placesIn = (characters: string): Int8Array =>
+  Int8Array.from({ length: 256 }, (_, byte) => characters.indexOf(String.fromCharCode(byte)));
 
-/** The platform decodes only strings, so base64 becomes strings of about this length, which bounds the memory. */
-const pieceBytes = 16 * 1024;
-const discarded = new Uint8Array(pieceBytes);
+/** The character for the letter of each short escape, or 0. */
+const shortEscapes = Uint8Array.from(placesIn('"\\/bfnrt'), (place) => '"\\/\b\f\n\r\t'.charCodeAt(place));
+const base64Digits = placesIn("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
+const base64Blanks = placesIn(" \t\n\f\r");
+const padding = 0x3d;
 
 export const textOf = (utf8: Uint8Array): string => decoder.decode(utf8);
 
@@ -72,34 +73,54 @@ export function decodeEscapes(bytes: Uint8Array): number {
   return length;
 }
 
-/** Decodes base64 in pieces, each into the array that `targetAt` returns for its offset. Returns the length, or throws a SyntaxError. */
-function readBase64(bytes: Uint8Array, targetAt: (offset: number) => Uint8Array): number {
-  let length = 0;
-  let rest = "";
-  for (; bytes.length > pieceBytes; bytes = bytes.subarray(pieceBytes)) {
-    const text = rest + textOf(bytes.subarray(0, pieceBytes));
-    // An incomplete or padded group of four digits waits for the next piece.
-    const [digits = ""] = text.split("=", 1);
-    const { read, written } = targetAt(length).setFromBase64(digits, { lastChunkHandling: "stop-before-partial" });
-    length += written;
-    rest = text.slice(read).replace(/[ \t\n\f\r]+/g, "");
-    if (rest.length > 4) throw new SyntaxError("base64 continues after its padding");
-  }
-  return length + targetAt(length).setFromBase64(rest + textOf(bytes)).written;
-}
-
-/** White space is allowed, and padding is optional. */
+/** Whether `Uint8Array.fromBase64` would accept these bytes: white space is allowed, and padding is optional. */
 export function isBase64(bytes: Uint8Array): boolean {
-  try {
-    readBase64(bytes, () => discarded);
-    return true;
-  } catch {
-    return false;
+  let digits = 0;
+  while (fourDigits(bytes, digits) >= 0) digits += 4;
+  let pads = 0;
+  for (let at = digits; at < bytes.length; at++) {
+    const byte = bytes[at] ?? 0;
+    if (base64Digits[byte] !== -1 && pads === 0) digits++;
+    else if (byte === padding) pads++;
+    else if (base64Blanks[byte] === -1) return false;
   }
+  return digits % 4 !== 1 && (pads === 0 || pads === (-digits & 3));
 }
 
-/** Decodes valid base64 in place. Returns the decoded length. */
-export const decodeBase64 = (bytes: Uint8Array): number => readBase64(bytes, (offset) => bytes.subarray(offset));
+/**
+ * Decodes valid base64 in place. Returns the decoded length. `setFromBase64` takes only strings, and Bun frees even short ones late: in
+ * pieces of 16 KiB, a body of 80 MB took 190 MB more memory, and decoding was no faster.
+ */
+export function decodeBase64(bytes: Uint8Array): number {
+  let at = 0;
+  let length = 0;
+  for (let bits = fourDigits(bytes, at); bits >= 0; bits = fourDigits(bytes, at)) {
+    bytes[length++] = bits >> 16;
+    bytes[length++] = bits >> 8;
+    bytes[length++] = bits;
+    at += 4;
+  }
+  for (let bits = 0, bitCount = 0; at < bytes.length; at++) {
+    const digit = digitAt(bytes, at);
+    if (digit < 0) continue;
+    bits = (bits << 6) | digit;
+    bitCount += 6;
+    if (bitCount >= 8) bytes[length++] = bits >> (bitCount & 7);
+    bitCount &= 7;
+  }
+  return length;
+}
+
+const digitAt = (bytes: Uint8Array, at: number): number => base64Digits[bytes[at] ?? 0] ?? -1;
+
+/** Returns the 24 bits of four base64 digits, or a negative number if one of them is not a digit. */
+const fourDigits = (bytes: Uint8Array, at: number): number =>
+  at + 4 > bytes.length
+    ? -1
+    : (digitAt(bytes, at) << 18) |
+      (digitAt(bytes, at + 1) << 12) |
+      (digitAt(bytes, at + 2) << 6) |
+      digitAt(bytes, at + 3);
 
 /** Parses up to seven hex digits. Returns a negative number if one is invalid. */
 export function hexNumber(bytes: Uint8Array, from: number, count: number): number {
