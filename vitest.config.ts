@@ -2,14 +2,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
+import { noCloudEnvironment } from "./test/support/no-cloud.ts";
 import { roomyHeap } from "./test/support/roomy-heap.ts";
 import { isFullTier } from "./test/support/tier.ts";
 
-/** Nodes that a test starts without credentials for a store must not search them outside of this machine. */
 const env = {
-  AWS_EC2_METADATA_DISABLED: "true",
-  AWS_ENDPOINT_URL: "http://127.0.0.1:9",
-  GCE_METADATA_HOST: "127.0.0.1:9",
+  ...noCloudEnvironment,
   // The type checker is written in Go, and spends a third of its time on garbage by default.
   GOGC: "400",
   // libSQL's driver has no build for Python 3.15. pyenv would not find the file from the temporary directories of tests.

@@ -1,3 +1,4 @@
+import type { FindAwsKeys } from "./aws-keys.ts";
 import type { Clock, Entropy, Timers } from "./clock.ts";
 import type { Compression, Gunzip } from "./compression.ts";
 import type { Dns } from "./dns.ts";
@@ -25,6 +26,7 @@ export interface RuntimePorts {
   /** Loaded with the first request. */
   readonly httpClient: HttpClient;
   readonly sftp: Sftp;
+  readonly findAwsKeys: FindAwsKeys;
   readonly peers: Peers;
   readonly dialHub: DialHub;
   readonly compression: Compression;

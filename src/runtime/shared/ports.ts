@@ -44,7 +44,14 @@ export function createPorts(quirks: Quirks): Ports {
   const extension = process.getBuiltinModule("node:path").extname(moduleUrl).replace(".exe", "");
   const threadsOf = (name: string): StartThread => quirks.threadsOf(new URL(`./${name}${extension}`, moduleUrl));
   const dns = () => process.getBuiltinModule("node:dns/promises");
-  let httpClient: HttpClient | undefined;
+  let loadedClient: HttpClient | undefined;
+  const httpClient: HttpClient = {
+    async request(request, signal) {
+      const { NodeHttpClient } = await import("./http-client.ts");
+      loadedClient ??= new NodeHttpClient(sockets);
+      return loadedClient.request(request, signal);
+    },
+  };
   useCollector(quirks.collect);
   return {
     clock,
@@ -57,13 +64,8 @@ export function createPorts(quirks: Quirks): Ports {
     },
     entropy: quirks.entropy ?? entropy,
     files: quirks.files ?? files,
-    httpClient: {
-      async request(request, signal) {
-        const { NodeHttpClient } = await import("./http-client.ts");
-        httpClient ??= new NodeHttpClient(sockets);
-        return httpClient.request(request, signal);
-      },
-    },
+    findAwsKeys: async (region, signal) => (await import("./aws-keys.ts")).findAwsKeys(httpClient, region, signal),
+    httpClient,
     loadOutputs: async () => (await import("./outputs.ts")).outputsOf(quirks.files ?? files),
     openTerminal: async (options) => (await import("./terminal.ts")).openTerminal(options),
     peers: new NetPeers(sockets),

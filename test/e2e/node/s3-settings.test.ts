@@ -27,7 +27,7 @@ test.each(runtimesFor("bun"))(
     await once(server, "listening");
     const tempDir = workspace();
     const keys = { LITESTREAM_ACCESS_KEY_ID: "mine", LITESTREAM_SECRET_ACCESS_KEY: "secret" };
-    const env = { ...keys, PATH: process.env.PATH, HOME: tempDir, AWS_EC2_METADATA_DISABLED: "true" };
+    const env = { ...process.env, ...keys, HOME: tempDir };
     const [program = "", ...before] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
     const restore = (rest: string) => {
       const url = `s3://b/p?endpoint=https://127.0.0.1:${(server.address() as AddressInfo).port}${rest}`;

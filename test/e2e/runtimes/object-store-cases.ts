@@ -197,11 +197,7 @@ function sftpCases(ports: RuntimePorts, tempDir: string, account: SshAccount, pr
       files: ports.files,
       dirs: blockingFiles(ports.files),
       env,
-      aws: {
-        files: ports.files,
-        env,
-        addresses: { tokenService: nowhere, containers: nowhere, instanceMetadata: nowhere },
-      },
+      findAwsKeys: () => Promise.reject(new Error("SFTP needs no AWS keys")),
       google: { tokens: nowhere, metadata: nowhere },
     });
     if (!place.ok) throw new Error(place.error);

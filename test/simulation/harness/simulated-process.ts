@@ -175,6 +175,7 @@ export class SimulatedProcess {
       serveHttp: place.serveHttp(main),
       httpClient: options.store.clientOf(main),
       sftp: { connect: () => Promise.reject(new SftpError("disconnected", "no other services here")) },
+      findAwsKeys: () => Promise.reject(new Error("no other services here")),
       peers: options.network.peersOf(this.#place),
       dialHub: options.network.dialHubOf(this.#place),
       compression: new SimulatedCompression(place.timers(main), () => sim.coverage.hit("payload decompressed")),

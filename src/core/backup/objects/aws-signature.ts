@@ -1,12 +1,5 @@
 import { AwsV4Signer } from "aws4fetch";
-
-/** Keys of an AWS user or role. */
-export interface AwsKeys {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  /** Only for temporary keys. */
-  readonly sessionToken: string | null;
-}
+import type { AwsKeys } from "../../ports/mod.ts";
 
 interface UnsignedRequest {
   readonly method: string;
@@ -20,10 +13,6 @@ interface UnsignedRequest {
   /** SHA-256 of the body, if it is known already. */
   readonly digest?: ArrayBuffer | undefined;
 }
-
-/** Returns the host of one of Amazon's services in a region. */
-export const awsHost = (service: "s3" | "sts", region: string): string =>
-  `${service}.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
 
 /** Percent-encodes everything but letters, digits and `-._~`. */
 export const encodeText = (text: string): string =>

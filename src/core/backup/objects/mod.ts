@@ -1,6 +1,4 @@
 /** backup/objects: object stores (S3, GCS, SFTP and local directories) behind one interface. */
-export { AwsCredentials, type AwsEnvironment } from "./aws-credentials.ts";
-export type { AwsKeys } from "./aws-signature.ts";
 export { isDenial, isPermanent } from "./exchange.ts";
 export { FileStore } from "./file-store.ts";
 export { GcsStore } from "./gcs-store.ts";

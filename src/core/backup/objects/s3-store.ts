@@ -3,8 +3,8 @@
  * checksums, change slashes or write malformed XML, the check for conditional writes, and the recovery from a lost response to an upload.
  */
 import { messageOf } from "../../base/mod.ts";
-import { type ClientTls, LinkHistory } from "../../ports/mod.ts";
-import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
+import { type AwsKeys, type ClientTls, LinkHistory } from "../../ports/mod.ts";
+import { encodeText, queryOf, signAws } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import {
   busyError,
@@ -290,7 +290,7 @@ export class S3Store implements ObjectStore {
   /** Returns the server's URL, and the bucket's path there. */
   #place(): { readonly base: string; readonly path: string } {
     const { bucket, endpoint, forcePathStyle } = this.#options;
-    const [scheme = "", , host = "", ...parts] = (endpoint ?? `https://${awsHost("s3", this.#region)}`).split("/");
+    const [scheme = "", , host = "", ...parts] = (endpoint ?? amazonUrl(this.#region)).split("/");
     // A wildcard certificate covers only one level of subdomains, and an IP address has none.
     const isInPath = forcePathStyle || isAddress.test(host) || (scheme === "https:" && bucket.includes("."));
     const path = ["", ...parts, ...(isInPath ? [encodeText(bucket)] : [])].join("/");
@@ -298,6 +298,8 @@ export class S3Store implements ObjectStore {
   }
 }
 
+const amazonUrl = (region: string): string =>
+  `https://s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
 const squeezed = (key: string): string => key.replace(/^\/+|(?<=\/)\/+/g, "");
 const isAddress = /^(?:[\d.]+|\[.*\])(?::\d+)?$/;
 

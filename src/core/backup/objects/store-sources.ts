@@ -1,7 +1,14 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { type AsyncFiles, type ClientTls, type Files, readText, type Sftp } from "../../ports/mod.ts";
-import { AwsCredentials, type AwsEnvironment } from "./aws-credentials.ts";
-import type { AwsKeys } from "./aws-signature.ts";
+import {
+  type AsyncFiles,
+  type AwsKeys,
+  type ClientTls,
+  type Files,
+  type FindAwsKeys,
+  readText,
+  type Sftp,
+} from "../../ports/mod.ts";
+import { AwsCredentials, keysInEnvironment } from "./aws-credentials.ts";
 import { GcsStore } from "./gcs-store.ts";
 import {
   type GoogleAddresses,
@@ -21,7 +28,7 @@ export interface StoreSources {
   readonly files: Files;
   /** For stores in directories, which may be network mounts. */
   readonly dirs: AsyncFiles;
-  readonly aws: AwsEnvironment;
+  readonly findAwsKeys: FindAwsKeys;
   readonly google: GoogleAddresses;
   env(name: string): string | undefined;
 }
@@ -66,8 +73,9 @@ function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<st
 }
 
 /** Opens a bucket of Amazon S3 or of a compatible store, without sending any request. */
-export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources): Outcome<OpenedBucket> {
-  const { bucket, keys, storageClass = "" } = settings;
+export function openS3(settings: S3Settings, { ports, findAwsKeys, env }: StoreSources): Outcome<OpenedBucket> {
+  const { bucket, storageClass = "" } = settings;
+  const keys = settings.keys ?? keysInEnvironment(env);
   const endpoint = endpointOf(settings.endpoint || env("AWS_ENDPOINT_URL_S3") || env("AWS_ENDPOINT_URL") || "");
   const region = settings.region || env("AWS_REGION") || env("AWS_DEFAULT_REGION") || "us-east-1";
   const fault = endpointError(endpoint) ?? objectError("bucket", bucket);
@@ -77,7 +85,9 @@ export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources):
   const encryption = encryptionOf(settings);
   if (!encryption.ok) return encryption;
   const credentials =
-    keys === null ? new AwsCredentials(ports, aws) : { current: () => Promise.resolve(keys), forget: () => undefined };
+    keys === null
+      ? new AwsCredentials(ports, findAwsKeys)
+      : { current: () => Promise.resolve(keys), forget: () => undefined };
   const forcePathStyle = settings.forcePathStyle ?? endpoint !== null;
   const store = new S3Store(ports, {
     bucket,

@@ -180,9 +180,8 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
     skipsVerify: skipVerify.value === true,
   };
   const env = (name: string): string | undefined =>
-    sources.aws.env(name) ||
-    sources.aws.env(name.replace(/^AWS(?=_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY)$)/, "LITESTREAM"));
-  const opened = openS3(settings, { ...sources, aws: { ...sources.aws, env } });
+    sources.env(name) || sources.env(name.replace(/^AWS(?=_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY)$)/, "LITESTREAM"));
+  const opened = openS3(settings, { ...sources, env });
   return placeIn(opened, path, (level) => String(level).padStart(4, "0"));
 }
 

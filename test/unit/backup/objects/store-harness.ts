@@ -85,10 +85,10 @@ export class StoreHarness {
 export function sourcesOf(harness: StoreHarness, variables: Readonly<Record<string, string>> = {}): StoreSources {
   const files = new FaultyFiles();
   const env = (name: string): string | undefined => variables[name];
-  const addresses = { tokenService: "", containers: "", instanceMetadata: "" };
+  const findAwsKeys = () => Promise.reject(new Error("no AWS keys here"));
   const sftp = { connect: () => Promise.reject(new SftpError("failed", "no SSH servers here")) };
-  const [dirs, aws, google] = [blockingFiles(files), { files, env, addresses }, { tokens: "", metadata: "" }];
-  return { ports: harness.ports, os: "linux", sftp, files, dirs, aws, google, env };
+  const [dirs, google] = [blockingFiles(files), { tokens: "", metadata: "" }];
+  return { ports: harness.ports, os: "linux", sftp, files, dirs, findAwsKeys, google, env };
 }
 
 function bodyOf({ body = "", isCut = false }: Answer): ReadableStream<Uint8Array> {
