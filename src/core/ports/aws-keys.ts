@@ -16,6 +16,3 @@ export interface FoundAwsKeys extends AwsKeys {
  * with the cause, which quotes no secret, if that source fails, and at once on abort. `region` selects the token service.
  */
 export type FindAwsKeys = (region: string, signal: AbortSignal) => Promise<FoundAwsKeys>;
-
-/** The time that a source of keys gets, including its retries. */
-export const awsLookupMsMax = 30_000;

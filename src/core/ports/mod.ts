@@ -1,7 +1,7 @@
 /** ports: interfaces that a runtime implements. */
 
 export { AsyncFile, AsyncFiles, blockingFiles, type FileCall } from "./async-files.ts";
-export { type AwsKeys, awsLookupMsMax, type FindAwsKeys, type FoundAwsKeys } from "./aws-keys.ts";
+export type { AwsKeys, FindAwsKeys, FoundAwsKeys } from "./aws-keys.ts";
 export { BufferedFile, type TemporaryFile } from "./buffered-file.ts";
 export { clearFiles } from "./clear-files.ts";
 export {

@@ -1,81 +1,90 @@
-/** The port `FindAwsKeys` over AWS's chain of credential providers. */
-import os from "node:os";
+/**
+ * The port `FindAwsKeys` over AWS's credential providers. We choose the provider ourselves, because AWS's default chain hides the cause of
+ * a failure, and goes on from a failing profile to the machine's role, which is another identity.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import process from "node:process";
-import { type DefaultProviderInit, defaultProvider } from "@aws-sdk/credential-provider-node";
+import { callbackify } from "node:util";
+import { externalDataInterceptor, parseKnownFiles } from "@smithy/core/config";
 import { messageOf } from "../../core/base/mod.ts";
-import {
-  awsLookupMsMax,
-  type FoundAwsKeys,
-  type HttpClient,
-  readResponse,
-  unlessAborted,
-} from "../../core/ports/mod.ts";
+import { type FoundAwsKeys, type HttpClient, readResponse, unlessAborted } from "../../core/ports/mod.ts";
 
-const responseBytesMax = 1024 * 1024;
+interface Source {
+  readonly name: string;
+  fetch(): Promise<{ accessKeyId: string; secretAccessKey: string; sessionToken?: string; expiration?: Date }>;
+}
 
-/** The chain can't end a `credential_process`, so all callers wait for the same lookup. Hung processes would pile up otherwise. */
-let pending: Promise<FoundAwsKeys> | null = null;
+const none = "no AWS credentials in the configuration, the environment or a profile";
+const answerBytesMax = 1024 * 1024;
+/** For the metadata service and the container's endpoint. `timeout` is in milliseconds. */
+const localLimits = { timeout: 3_000, maxRetries: 2 };
+/** The settings that make a profile a source of keys. */
+const keySetting = /^(?:aws_access_key_id|role_arn|credential_process|sso_|login_session)/;
+const lookupSignal = new AsyncLocalStorage<AbortSignal>();
 
 export async function findAwsKeys(httpClient: HttpClient, region: string, signal: AbortSignal): Promise<FoundAwsKeys> {
-  pending ??= lookUp(httpClient, region).finally(() => {
-    pending = null;
-  });
+  const { name, fetch } = await chooseSource(handlerOver(httpClient, signal), region);
   try {
-    return await unlessAborted(signal, pending);
+    const keys = await unlessAborted(signal, lookupSignal.run(signal, fetch));
+    const { accessKeyId, secretAccessKey, sessionToken = null, expiration } = keys;
+    return { accessKeyId, secretAccessKey, sessionToken, expiresMs: expiration?.getTime() ?? null };
   } catch (error) {
-    throw new Error(causeOf(error));
+    // The message of a JSON parser quotes the response, which has the secret.
+    const cause = String(error).includes("SyntaxError") ? "the response is not valid JSON" : messageOf(error);
+    const status = Reflect.get(Object(error), "statusCode");
+    throw new Error(`${name}: ${cause}${status === undefined ? "" : ` (status ${status})`}`);
   }
 }
 
-async function lookUp(httpClient: HttpClient, region: string): Promise<FoundAwsKeys> {
+async function chooseSource(requestHandler: ReturnType<typeof handlerOver>, region: string): Promise<Source> {
   const { env } = process;
-  const isWebIdentity = Boolean(env.AWS_WEB_IDENTITY_TOKEN_FILE);
-  if (isWebIdentity && !env.AWS_ROLE_ARN) throw new Error("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
-  const requestHandler = handlerOver(httpClient, AbortSignal.timeout(awsLookupMsMax));
-  const { accessKeyId, secretAccessKey, sessionToken, expiration } = await defaultProvider({
-    // The chain would prefer a profile to the web identity.
-    ...(isWebIdentity && { profile: "default", filepath: os.devNull, configFilepath: os.devNull }),
-    roleSessionName: env.AWS_ROLE_SESSION_NAME || "quolite",
-    ignoreCache: true,
-    // For the metadata service and the container's endpoint, in milliseconds. The default is one attempt of one second.
-    timeout: 3_000,
-    maxRetries: 2,
+  // A region in `clientConfig` would also replace that of SSO.
+  const options = {
     clientConfig: { requestHandler, maxAttempts: 8 },
     parentClientConfig: { requestHandler, region },
-    logger: profileGuard(!isWebIdentity && Boolean(env.AWS_PROFILE)),
-  })();
-  return { accessKeyId, secretAccessKey, sessionToken: sessionToken ?? null, expiresMs: expiration?.getTime() ?? null };
+    ignoreCache: true,
+  };
+  if (env.AWS_WEB_IDENTITY_TOKEN_FILE) {
+    if (!env.AWS_ROLE_ARN) throw new Error("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+    const { fromTokenFile } = await import("@aws-sdk/credential-provider-web-identity");
+    const roleSessionName = env.AWS_ROLE_SESSION_NAME || "quolite";
+    return { name: "the web identity", fetch: fromTokenFile({ ...options, roleSessionName }) };
+  }
+  const profiles = await parseKnownFiles(options);
+  if (env.AWS_PROFILE || Object.keys(profiles.default ?? {}).some((setting) => keySetting.test(setting))) {
+    const { fromIni } = await import("@aws-sdk/credential-provider-ini");
+    return { name: `the AWS profile ${env.AWS_PROFILE || "default"}`, fetch: fromIni({ ...options, ...localLimits }) };
+  }
+  if (env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI || env.AWS_CONTAINER_CREDENTIALS_FULL_URI) {
+    const { fromHttp } = await import("@aws-sdk/credential-provider-http");
+    return { name: "the container's AWS role", fetch: () => fromHttp(localLimits)() };
+  }
+  if (env.AWS_EC2_METADATA_DISABLED?.toLowerCase() === "true") throw new Error(none);
+  const { fromInstanceMetadataSource } = await import("@smithy/credential-provider-imds");
+  return { name: `${none}, and no role of an instance`, fetch: fromInstanceMetadataSource(localLimits) };
 }
 
 /**
- * Returns a logger that ends the chain at a profile that fails. The chain would go on to the machine's role, which is another identity, and
- * only its log has the cause. `isNamed` is false for the default profile, which need not have credentials.
+ * Runs a `credential_process`. The provider's own `exec` never ends one that hangs, and its errors quote the command and its output. The
+ * command gets a process group, so that its children end with it.
  */
-function profileGuard(isNamed: boolean): NonNullable<DefaultProviderInit["logger"]> {
-  let cause: string | undefined;
-  const ignore = (): void => undefined;
-  const debug = (line: string): void => {
-    const isPastProfile = line.endsWith("defaultProvider::fromProcess");
-    if (isPastProfile && (isNamed || !cause?.includes("using profile: [default]")))
-      throw new Error(cause ?? "the source of the AWS profile gave no keys");
-    cause = /^@smithy\/property-provider -> (.*)/.exec(line)?.[1];
-  };
-  return { debug, info: ignore, warn: ignore, error: ignore };
+async function runCommand(command: string, _options: unknown): Promise<{ readonly stdout: string }> {
+  const signal = lookupSignal.getStore() ?? AbortSignal.abort();
+  signal.throwIfAborted();
+  const detached = process.platform !== "win32";
+  const child = spawn(command, { shell: true, detached, windowsHide: true, stdio: ["ignore", "pipe", "ignore"] });
+  const output = readResponse({ body: ReadableStream.from(child.stdout) }, answerBytesMax);
+  const [bytes, [code]] = await Promise.all([output, once(child, "close", { signal })]).catch((error: unknown) => {
+    if (child.pid !== undefined) process.kill(detached ? -child.pid : child.pid, "SIGKILL");
+    throw error;
+  });
+  if (code !== 0) throw new Error(`credential_process failed with status ${code}. Run it by hand to see why`);
+  return { stdout: new TextDecoder().decode(bytes) };
 }
 
-/** Says what the chain's errors leave out, and drops what may be secret: a command, its output, and the text of a response. */
-function causeOf(error: unknown): string {
-  const message = messageOf(error);
-  if (String(error).includes("SyntaxError")) return "the response with the AWS keys is not valid JSON";
-  if (String(error).startsWith("TimeoutError"))
-    return "the source of the AWS keys has not answered in time. If it is a credential_process that hangs, end that process";
-  if (message.startsWith("Command failed"))
-    return "the credential_process of the AWS profile failed. Run it by hand to see why";
-  if (!message.includes("from any providers")) return message;
-  const { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: relative, AWS_CONTAINER_CREDENTIALS_FULL_URI: full } = process.env;
-  const role = relative || full ? "container's" : "instance's";
-  return `no AWS credentials in the configuration, the environment or a profile, and none from the ${role} role`;
-}
+externalDataInterceptor.interceptToken("exec", callbackify(runCommand));
 
 /** The part of the SDK's `HttpRequest` that STS and SSO use. */
 interface SdkRequest {
@@ -98,6 +107,6 @@ const handlerOver = (httpClient: HttpClient, signal: AbortSignal) => ({
       signal,
     );
     const head = { statusCode: response.status, headers: Object.fromEntries(response.headers) };
-    return { response: { ...head, body: await readResponse(response, responseBytesMax) } };
+    return { response: { ...head, body: await readResponse(response, answerBytesMax) } };
   },
 });

@@ -1,5 +1,5 @@
 /** The sources of AWS credentials. One server on loopback is the store, the proxy and each service that issues keys. */
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, isWindows } from "../../support/server-process.ts";
-import { anyRuntime, isFullTier, runtimesFor } from "../../support/tier.ts";
+import { isFullTier, runtimesFor } from "../../support/tier.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -61,10 +61,12 @@ interface Setting {
   readonly config?: string;
   /** By their paths in the home directory. */
   readonly files?: Texts;
+  /** The server answers everything with 403. */
+  readonly refuses?: boolean;
 }
 
 /** Starts the server and writes the files. The instance always has a role, so that a wrong fallback to it shows. */
-async function prepare({ env = {}, config = "", files = {} }: Setting) {
+async function prepare({ env = {}, config = "", files = {}, refuses = false }: Setting) {
   const requests: string[] = [];
   const storeKeys = new Set<string | undefined>();
   const server = createServer(async (request, response) => {
@@ -73,7 +75,7 @@ async function prepare({ env = {}, config = "", files = {} }: Setting) {
     const body = await text(request);
     requests.push(`${url} ${body} ${headers.authorization ?? headers["x-amz-sso_bearer_token"]}`);
     if (pathname.startsWith("/b/")) storeKeys.add(/Credential=(\w+)/.exec(headers.authorization ?? "")?.[1]);
-    const [status, answer] = answerTo(pathname, body);
+    const [status, answer] = refuses ? [403, ""] : answerTo(pathname, body);
     response.writeHead(status).end(answer);
   }).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
@@ -177,6 +179,12 @@ const failures: readonly (readonly [string, Setting, RegExp])[] = [
     { env: { AWS_PROFILE: "p" }, config: "[profile p]\nrole_arn = r\nsource_profile = default" },
     /profile: \[default\]/,
   ],
+  [
+    "a process that never stops writing",
+    { config: `[default]\ncredential_process = yes ${secret}` },
+    /over 1048576 bytes/,
+  ],
+  ["a metadata service that refuses", { refuses: true }, /status 403/],
   ["a missing token file", { env: webIdentity }, /no such file.*token/i],
   ["a web identity without a role", { env: { ...webIdentity, AWS_ROLE_ARN: "" } }, /needs AWS_ROLE_ARN/],
   ["a denied role", { env: { ...webIdentity, AWS_ROLE_ARN: "arn:denied" }, files: { token: secret } }, /not trusted/],
@@ -184,7 +192,7 @@ const failures: readonly (readonly [string, Setting, RegExp])[] = [
   [
     "a failing process",
     { config: `[default]\ncredential_process = echo ${secret} >&2 && false` },
-    /credential_process .* failed/,
+    /credential_process failed with status 1/,
   ],
   [
     "a process without JSON",
@@ -194,7 +202,7 @@ const failures: readonly (readonly [string, Setting, RegExp])[] = [
   [
     "an instance without a role",
     { env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: "http://127.0.0.1:9" } },
-    /instance's role/,
+    /role of an instance: .*ECONNREFUSED|Unable to connect/,
   ],
 ];
 
@@ -232,20 +240,21 @@ describe.skipIf(isWindows).each(runtimesFor("bun"))("on %s", (runtime) => {
     const { output } = await restore({ env: { AWS_CONTAINER_CREDENTIALS_FULL_URI: "$URL/broken" } });
     expect(output).toMatch(/^1 fatal: .*not valid JSON\n$/);
   });
-});
 
-test.skipIf(isWindows)("a node serves and stops while its credential_process hangs, and runs only one", async () => {
-  const { variables, home } = await prepare({
-    config: "[default]\ncredential_process = echo $$ >> $HOME/pids && exec sleep 300",
+  test("a node serves while its credential_process hangs, and leaves none of its processes behind", async () => {
+    const { variables, home } = await prepare({
+      config: "[default]\ncredential_process = sh $HOME/hang",
+      files: { hang: "sleep 300 &\necho $! >> $HOME/pids\nwait" },
+    });
+    for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const server = await startNode(runtime, undefined, ["-replicate", replica]);
+    expect(server.output).toContain("starting without knowing");
+    expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
+    expect(await server.end("SIGTERM")).toBe(0);
+    const pids = readFileSync(join(home, "pids"), "utf8").trim().replaceAll("\n", ",");
+    const states = (): string => spawnSync("ps", ["-o", "stat=", "-p", pids], { encoding: "utf8" }).stdout;
+    // A container may have nobody who reaps zombies.
+    await expect.poll(states).toMatch(/^(?:\s*Z\S*)*\s*$/);
   });
-  const pids = (): readonly number[] => readFileSync(join(home, "pids"), "utf8").trim().split("\n").map(Number);
-  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-    for (const pid of pids()) process.kill(pid);
-  });
-  const server = await startNode(anyRuntime, undefined, ["-replicate", replica]);
-  expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
-  expect(await server.end("SIGTERM")).toBe(0);
-  expect(pids()).toHaveLength(1);
 });

@@ -1,8 +1,10 @@
-import { type AwsKeys, awsLookupMsMax, type FindAwsKeys, type FoundAwsKeys, withTimeLimit } from "../../ports/mod.ts";
+import { type AwsKeys, type FindAwsKeys, type FoundAwsKeys, withTimeLimit } from "../../ports/mod.ts";
 import type { StorePorts } from "./object-store.ts";
 
 /** Temporary keys are renewed this long before they expire. */
 const renewalMs = 5 * 60_000;
+/** The time that a source of keys gets, including its retries. */
+const lookupMsMax = 30_000;
 
 /** Returns the keys in the environment's variables, or null. They are read here, so that a node with keys never loads AWS's libraries. */
 export function keysInEnvironment(env: (name: string) => string | undefined): AwsKeys | null {
@@ -27,7 +29,7 @@ export class AwsCredentials {
   async current(region: string, signal: AbortSignal): Promise<AwsKeys> {
     const { clock, timers } = this.#ports;
     if (this.#found === null || (this.#found.expiresMs ?? Number.POSITIVE_INFINITY) < clock.nowMs() + renewalMs)
-      this.#found = await withTimeLimit(timers, awsLookupMsMax, (limit) =>
+      this.#found = await withTimeLimit(timers, lookupMsMax, (limit) =>
         this.#find(region, AbortSignal.any([signal, limit])),
       );
     return this.#found;
