@@ -713,7 +713,18 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["config", "client", "service"],
   },
-  "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2", "web-socket-library"] },
+  "runtime/shared": {
+    modules: ["base", "ports", "sql/wasm"],
+    packages: [
+      "@aws-sdk/credential-provider-http",
+      "@aws-sdk/credential-provider-ini",
+      "@aws-sdk/credential-provider-web-identity",
+      "@smithy/core",
+      "@smithy/credential-provider-imds",
+      "ssh2",
+      "web-socket-library",
+    ],
+  },
   "runtime/http": {
     modules: ["base", "base/streams", "ports", "server/guard", "runtime/shared"],
     packages: ["@hono/node-server", "web-socket-library"],

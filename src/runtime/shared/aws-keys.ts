@@ -21,7 +21,7 @@ const answerBytesMax = 1024 * 1024;
 /** For the metadata service and the container's endpoint. `timeout` is in milliseconds. */
 const localLimits = { timeout: 3_000, maxRetries: 2 };
 /** The settings that make a profile a source of keys. */
-const keySetting = /^(?:aws_access_key_id|role_arn|credential_process|sso_|login_session)/;
+const keySetting = /^(?:aws_access_key_id|role_arn|credential_process|sso_|login_session)/i;
 const lookupSignal = new AsyncLocalStorage<AbortSignal>();
 
 export async function findAwsKeys(httpClient: HttpClient, region: string, signal: AbortSignal): Promise<FoundAwsKeys> {

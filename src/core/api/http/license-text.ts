@@ -27,6 +27,18 @@ SOFTWARE.
 It contains SQLite, which is in the public domain, and the packages below. The file third-party-licenses.txt of the release has
 the texts of their licences. An executable also contains its runtime, Bun or Deno, under the licences that its makers list.
 
+@aws-sdk/core                               Apache-2.0    Copyright 2018 Amazon.com, Inc. or its affiliates.
+@aws-sdk/credential-provider-env            Apache-2.0    Copyright 2018-2020 Amazon.com, Inc. or its affiliates.
+@aws-sdk/credential-provider-http           Apache-2.0
+@aws-sdk/credential-provider-ini            Apache-2.0    Copyright 2018-2020 Amazon.com, Inc. or its affiliates.
+@aws-sdk/credential-provider-login          Apache-2.0
+@aws-sdk/credential-provider-process        Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
+@aws-sdk/credential-provider-sso            Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
+@aws-sdk/credential-provider-web-identity   Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
+@aws-sdk/nested-clients                     Apache-2.0
+@aws-sdk/signature-v4-multi-region          Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
+@aws-sdk/token-providers                    Apache-2.0    Copyright 2018-2020 Amazon.com, Inc. or its affiliates.
+@aws/lambda-invoke-store                    Apache-2.0
 @bufbuild/protobuf                          (Apache-2.0 AND BSD-3-Clause) Copyright 2021-2026 Buf Technologies, Inc.
 @codemirror/autocomplete                    MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
 @codemirror/commands                        MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
@@ -70,6 +82,11 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @protobufjs/pool                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
 @protobufjs/utf8                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
 @scure/base                                 MIT           Copyright (c) 2022 Paul Miller
+@smithy/core                                Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
+@smithy/credential-provider-imds            Apache-2.0    Copyright 2018-2020 Amazon.com, Inc. or its affiliates.
+@smithy/node-http-handler                   Apache-2.0    Copyright 2018-2020 Amazon.com, Inc. or its affiliates.
+@smithy/signature-v4                        Apache-2.0    Copyright 2018-2020 Amazon.com, Inc. or its affiliates.
+@smithy/types                               Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
 @sqlite.org/sqlite-wasm                     Apache-2.0
 age-encryption                              BSD-3-Clause  Copyright 2023 The age Authors
 ansi-regex                                  MIT           Copyright (c) Sindre Sorhus
@@ -77,6 +94,7 @@ asn1                                        MIT           Copyright (c) 2011 Mar
 aws4fetch                                   MIT           Copyright 2018 Michael Hart
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
+bowser                                      MIT           Copyright (c) 2015 Dustin Diaz
 entities                                    BSD-2-Clause  Copyright (c) Felix Böhm
 fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
 get-east-asian-width                        MIT           Copyright (c) Sindre Sorhus
