@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import process from "node:process";
+import type { Readable } from "node:stream";
 import { callbackify } from "node:util";
 import { externalDataInterceptor, parseKnownFiles } from "@smithy/core/config";
 import { messageOf } from "../../core/base/mod.ts";
@@ -75,13 +76,23 @@ async function runCommand(command: string, _options: unknown): Promise<{ readonl
   signal.throwIfAborted();
   const detached = process.platform !== "win32";
   const child = spawn(command, { shell: true, detached, windowsHide: true, stdio: ["ignore", "pipe", "ignore"] });
-  const output = readResponse({ body: ReadableStream.from(child.stdout) }, answerBytesMax);
-  const [bytes, [code]] = await Promise.all([output, once(child, "close", { signal })]).catch((error: unknown) => {
-    if (child.pid !== undefined) process.kill(detached ? -child.pid : child.pid, "SIGKILL");
-    throw error;
-  });
+  const [stdout, [code]] = await Promise.all([outputOf(child.stdout), once(child, "close", { signal })]).catch(
+    (error: unknown) => {
+      if (child.pid !== undefined) process.kill(detached ? -child.pid : child.pid, "SIGKILL");
+      throw error;
+    },
+  );
   if (code !== 0) throw new Error(`credential_process failed with status ${code}. Run it by hand to see why`);
-  return { stdout: new TextDecoder().decode(bytes) };
+  return { stdout };
+}
+
+async function outputOf(stream: Readable): Promise<string> {
+  let text = "";
+  for await (const piece of stream.setEncoding("utf8")) {
+    text += piece;
+    if (text.length > answerBytesMax) throw new Error(`credential_process wrote over ${answerBytesMax} bytes`);
+  }
+  return text;
 }
 
 externalDataInterceptor.interceptToken("exec", callbackify(runCommand));
