@@ -5,6 +5,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import http from "node:http";
+import https from "node:https";
 import process from "node:process";
 import type { Readable } from "node:stream";
 import { callbackify } from "node:util";
@@ -97,6 +99,16 @@ async function outputOf(stream: Readable): Promise<string> {
 
 externalDataInterceptor.interceptToken("exec", callbackify(runCommand));
 
+// A role's keys must never pass through a proxy, but the providers of roles accept no agent, and the runtimes' default agents obey
+// `HTTP_PROXY`. So requests within a lookup get a direct agent. Those of an application that embeds quolite stay as they are.
+for (const client of [http, https]) {
+  const agent = new client.Agent({ proxyEnv: {} });
+  client.request = new Proxy(client.request, {
+    apply: (request, self, args) =>
+      Reflect.apply(request, self, lookupSignal.getStore() ? args.with(0, { ...args[0], agent }) : args),
+  });
+}
+
 /** The part of the SDK's `HttpRequest` that STS and SSO use. */
 interface SdkRequest {
   readonly method: string;
@@ -113,9 +125,8 @@ const handlerOver = (httpClient: HttpClient, signal: AbortSignal) => ({
     const search = String(new URLSearchParams(query));
     const url = `${protocol}//${headers.host}${path}${search && `?${search}`}`;
     const bytes = typeof body === "string" ? new TextEncoder().encode(body) : (body ?? null);
-    const response = await httpClient.request(
-      { method, url, headers, body: bytes, tls: null, usesProxy: true },
-      signal,
+    const response = await lookupSignal.exit(() =>
+      httpClient.request({ method, url, headers, body: bytes, tls: null, usesProxy: true }, signal),
     );
     const head = { statusCode: response.status, headers: Object.fromEntries(response.headers) };
     return { response: { ...head, body: await readResponse(response, answerBytesMax) } };

@@ -103,12 +103,13 @@ async function prepare({ env = {}, config = "", files = {}, refuses = false }: S
 const replica = "s3://b/p?region=eu-west-1";
 const keysOf = (id: string): string => `aws_access_key_id = ${id}\naws_secret_access_key = ${secret}\n`;
 const webIdentity = { AWS_WEB_IDENTITY_TOKEN_FILE: "$HOME/token", AWS_ROLE_ARN: "arn:r" };
+const proxy = { NODE_USE_ENV_PROXY: "1", http_proxy: "$URL", no_proxy: "", NO_PROXY: "" };
 const ssoConfig = `[default]\nsso_session = s\nsso_account_id = 1\nsso_role_name = r
 [sso-session s]\nsso_region = us-east-2\nsso_start_url = $URL/start`;
 const ssoCache = `.aws/sso/cache/${createHash("sha1").update("s").digest("hex")}.json`;
 const expiredLogin = { accessToken: "old", expiresAt: "2020-01-01T00:00:00Z" };
 
-/** The source, its setting, the key that signs the store's requests, and what one request must contain. */
+/** The source, its setting, the key that signs the store's requests, and what one request must contain. Only a proxy is sent a whole URL. */
 const sources: readonly (readonly [string, Setting, string, RegExp])[] = [
   [
     "a web identity, before any profile",
@@ -144,14 +145,16 @@ const sources: readonly (readonly [string, Setting, string, RegExp])[] = [
     /^\/b/,
   ],
   [
-    "the container's role",
-    { env: { AWS_CONTAINER_CREDENTIALS_FULL_URI: "$URL/container", AWS_CONTAINER_AUTHORIZATION_TOKEN: "pod" } },
+    "the container's role, without the proxy",
+    {
+      env: { ...proxy, AWS_CONTAINER_CREDENTIALS_FULL_URI: "$URL/container", AWS_CONTAINER_AUTHORIZATION_TOKEN: "pod" },
+    },
     "Container",
     /^\/container .*pod$/,
   ],
   [
-    "the instance's role, past a profile of settings",
-    { config: "[default]\nregion = r" },
+    "the instance's role, past a profile of settings and without the proxy",
+    { env: proxy, config: "[default]\nregion = r" },
     "Instance",
     /^\/latest\/api\/token/,
   ],
@@ -159,7 +162,7 @@ const sources: readonly (readonly [string, Setting, string, RegExp])[] = [
     "a token service behind a proxy",
     // 0.0.0.0 is this machine, but unlike a loopback address it is not exempt from the proxy.
     {
-      env: { ...webIdentity, AWS_ENDPOINT_URL_STS: "http://0.0.0.0:9", http_proxy: "$URL", no_proxy: "", NO_PROXY: "" },
+      env: { ...webIdentity, AWS_ENDPOINT_URL_STS: "http://0.0.0.0:9", ...proxy },
       files: { token: "web" },
     },
     "AssumeRoleWithWebIdentity",
