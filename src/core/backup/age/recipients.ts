@@ -1,5 +1,5 @@
 import type { Recipient } from "age-encryption";
-import { done, type Outcome } from "../../base/mod.ts";
+import { done, failed, type Outcome } from "../../base/mod.ts";
 import { parseKeys, publicKey } from "./key-lines.ts";
 import { labelType } from "./label.ts";
 
@@ -18,13 +18,16 @@ export class Recipients {
     const { Encrypter } = await import("age-encryption");
     const keys = parseKeys(text, publicKey, (key) => new Encrypter().addRecipient(key));
     if (!keys.ok) return keys;
+    // The library writes the stanzas of age 1.4 for these keys, which plugins made for age 1.3 ignore, and we can't check their backups.
+    if (keys.value.some((key) => /^age1tag(?:pq)?1/.test(key)))
+      return failed("found a hardware key (age1tag…), whose plugin may not open the backups. Use a key of age-keygen");
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(keys.value.toSorted().join()));
     return done(new Recipients(new Uint8Array(hash, 0, 8).toHex(), keys.value));
   }
 
   /** Advice for the log, or null. Any one key decrypts a file, so it is only as safe as the weakest. */
   get warning(): string | null {
-    if (new Set(this.keys.map((key) => /^age1(?:tag)?pq1/.test(key))).size < 2) return null;
+    if (new Set(this.keys.map((key) => key.startsWith("age1pq1"))).size < 2) return null;
     return "warning: -backup-recipients mixes post-quantum and classic keys, so backups are not quantum-safe. Use only one kind";
   }
 

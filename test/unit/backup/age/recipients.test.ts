@@ -1,4 +1,6 @@
 import { readFileSync } from "node:fs";
+import { p256 } from "@noble/curves/nist.js";
+import { bech32 } from "@scure/base";
 import { Decrypter, identityToRecipient } from "age-encryption";
 import { expect, test } from "vitest";
 import { parseLabel, Recipients } from "../../../../src/core/backup/age/mod.ts";
@@ -34,4 +36,15 @@ test("a file that 0.8.0 encrypted opens with each of its age keys, and names the
   const file = fixture("mixed-0.8.0.age");
   expect(parseLabel(file)).toEqual({ recipientsId: (await recipientsOf([classic, hybrid])).id, bytes: label });
   for (const secret of [classic, hybrid]) expect(await opened(file, secret)).toBe("written by 0.8.0");
+});
+
+test.each([
+  ["age1tag", p256.Point.BASE.toBytes(true)],
+  ["age1tagpq", Uint8Array.of(...new Uint8Array(1184), ...p256.Point.BASE.toBytes(false))],
+])("a hardware key (%s) is refused, because its plugin may not open the backups", async (prefix, bytes) => {
+  const text = `${await identityToRecipient(classic)}\n${bech32.encode(prefix, bech32.toWords(bytes), false)}`;
+  expect(await Recipients.parse(text)).toEqual({
+    ok: false,
+    error: expect.stringMatching(/^found a hardware key .* age-keygen/),
+  });
 });
