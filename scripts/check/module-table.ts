@@ -699,7 +699,6 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "cli/shell": {
-    packages: ["string-width"],
     modules: [
       "base",
       "ports",

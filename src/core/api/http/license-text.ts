@@ -89,7 +89,6 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @smithy/types                               Apache-2.0    Copyright 2019 Amazon.com, Inc. or its affiliates.
 @sqlite.org/sqlite-wasm                     Apache-2.0
 age-encryption                              BSD-3-Clause  Copyright 2023 The age Authors
-ansi-regex                                  MIT           Copyright (c) Sindre Sorhus
 asn1                                        MIT           Copyright (c) 2011 Mark Cavage,
 aws4fetch                                   MIT           Copyright 2018 Michael Hart
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
@@ -97,7 +96,6 @@ bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nev
 bowser                                      MIT           Copyright (c) 2015 Dustin Diaz
 entities                                    BSD-2-Clause  Copyright (c) Felix Böhm
 fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
-get-east-asian-width                        MIT           Copyright (c) Sindre Sorhus
 hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
 jose                                        MIT           Copyright (c) 2018 Filip Skokan
 lodash.camelcase                            MIT           Copyright jQuery Foundation and other contributors
@@ -109,8 +107,6 @@ re2js                                       MIT           Copyright (c) 2023 Ole
 safer-buffer                                MIT           Copyright (c) 2018 Nikita Skovoroda
 saxen                                       MIT           Copyright (c) 2012 Vopilovskii Konstantin
 ssh2                                        MIT           Copyright Brian White.
-string-width                                MIT           Copyright (c) Sindre Sorhus
-strip-ansi                                  MIT           Copyright (c) Sindre Sorhus
 style-mod                                   MIT           Copyright (C) 2018 by Marijn Haverbeke
 tweetnacl                                   Unlicense
 w3c-keyname                                 MIT           Copyright (C) 2016 by Marijn Haverbeke

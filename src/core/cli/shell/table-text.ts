@@ -1,7 +1,6 @@
 /** Results of `quolite sql`, which gets values as they are stored. */
-import stringWidth from "string-width";
 import { literal, quoted, textOf, type Value } from "../../tabular/writing/mod.ts";
-import { modes, type Rows, rowsText, visible } from "./result-text.ts";
+import { displayWidth, modes, type Rows, rowsText, visible } from "./result-text.ts";
 import { goText, isNumber, isObject, type Json } from "./verbatim-json.ts";
 
 export const allModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote", ...modes] as const;
@@ -47,15 +46,15 @@ const gapWidth = 3;
 
 function fitted(text: string, width: number, isRight: boolean): string {
   let shown = text;
-  if (stringWidth(text) > width) {
+  if (displayWidth(text) > width) {
     shown = "";
     for (const character of text) {
-      if (stringWidth(shown + character) >= width) break;
+      if (displayWidth(shown + character) >= width) break;
       shown += character;
     }
     shown += "…";
   }
-  const space = " ".repeat(Math.max(0, width - stringWidth(shown)));
+  const space = " ".repeat(Math.max(0, width - displayWidth(shown)));
   return isRight ? space + shown : shown + space;
 }
 
@@ -78,7 +77,7 @@ function framedText(rows: Rows, mode: keyof typeof frames, style: OutputStyle, w
   const lines = [...head, ...body];
   const wanted = columns.map(
     (_, at) =>
-      Math.abs(style.widths[at] ?? 0) || lines.reduce((most, row) => Math.max(most, stringWidth(row[at] ?? "")), 1),
+      Math.abs(style.widths[at] ?? 0) || lines.reduce((most, row) => Math.max(most, displayWidth(row[at] ?? "")), 1),
   );
   const widths = windowWidth === null ? wanted : narrowed(wanted, windowWidth);
   const areRight = columns.map(
