@@ -34,7 +34,7 @@ export interface Process {
   /** Go's names for systems and architectures: `linux`, `darwin`, `windows`; `amd64`, `arm64`. */
   readonly os: string;
   readonly arch: string;
-  /** Name and version of the runtime: `node v24.21.0`, `bun 1.4.5`, `deno 2.9.6`. */
+  /** Name and version of the runtime: `node v26.15.1`, `bun 1.5.0`, `deno 2.9.6`. */
   readonly runtime: string;
   readonly cpus: number;
   /**
