@@ -34,11 +34,18 @@ export async function findAwsKeys(httpClient: HttpClient, region: string, signal
     const { accessKeyId, secretAccessKey, sessionToken = null, expiration } = keys;
     return { accessKeyId, secretAccessKey, sessionToken, expiresMs: expiration?.getTime() ?? null };
   } catch (error) {
-    // The message of a JSON parser quotes the response, which has the secret.
-    const cause = String(error).includes("SyntaxError") ? "the response is not valid JSON" : messageOf(error);
     const status = Reflect.get(Object(error), "statusCode");
-    throw new Error(`${name}: ${cause}${status === undefined ? "" : ` (status ${status})`}`);
+    throw new Error(`${name}: ${causeOf(error)}${status === undefined ? "" : ` (status ${status})`}`);
   }
+}
+
+function causeOf(error: unknown): string {
+  // The message of a JSON parser quotes the response, which has the secret.
+  if (String(error).includes("SyntaxError")) return "the response is not valid JSON";
+  const message = messageOf(error).replaceAll(/\s+/g, " ");
+  const profile = /^Could not resolve credentials using profile: (\[.*?\])/.exec(message)?.[1];
+  if (profile === undefined) return message;
+  return `expected keys, role_arn with a source, SSO or credential_process in ${profile}, with the settings' names in lower case`;
 }
 
 async function chooseSource(requestHandler: ReturnType<typeof handlerOver>, region: string): Promise<Source> {
@@ -56,6 +63,8 @@ async function chooseSource(requestHandler: ReturnType<typeof handlerOver>, regi
     return { name: "the web identity", fetch: fromTokenFile({ ...options, roleSessionName }) };
   }
   const profiles = await parseKnownFiles(options);
+  if (env.AWS_PROFILE && !Object.hasOwn(profiles, env.AWS_PROFILE))
+    throw new Error(`neither ~/.aws/config nor ~/.aws/credentials has the profile ${env.AWS_PROFILE} of AWS_PROFILE`);
   if (env.AWS_PROFILE || Object.keys(profiles.default ?? {}).some((setting) => keySetting.test(setting))) {
     const { fromIni } = await import("@aws-sdk/credential-provider-ini");
     return { name: `the AWS profile ${env.AWS_PROFILE || "default"}`, fetch: fromIni({ ...options, ...localLimits }) };

@@ -176,11 +176,20 @@ const failures: readonly (readonly [string, Setting, RegExp])[] = [
     { env: { AWS_EC2_METADATA_DISABLED: "true" } },
     /no AWS credentials in the configuration, the environment or a profile/,
   ],
-  ["a missing profile", { env: { AWS_PROFILE: "q" } }, /profile: \[q\]/],
+  [
+    "a missing profile",
+    { env: { AWS_PROFILE: "q" } },
+    /neither ~\/.aws\/config nor ~\/.aws\/credentials has the profile q/,
+  ],
+  [
+    "a profile without usable settings",
+    { config: "[default]\nAWS_ACCESS_KEY_ID = A\nAWS_SECRET_ACCESS_KEY = B" },
+    /expected keys, role_arn with a source, SSO or credential_process in \[default\], with the settings' names in lower case/,
+  ],
   [
     "a missing source profile",
     { env: { AWS_PROFILE: "p" }, config: "[profile p]\nrole_arn = r\nsource_profile = default" },
-    /profile: \[default\]/,
+    /profile p: expected keys.* in \[default\]/,
   ],
   [
     "a process that never stops writing",
