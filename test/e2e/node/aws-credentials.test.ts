@@ -248,10 +248,11 @@ describe.skipIf(isWindows).each(runtimesFor("bun"))("on %s", (runtime) => {
     },
   );
 
-  test.runIf(isFullTier)("a malformed response with AWS keys is not quoted", async () => {
-    const { output } = await restore({ env: { AWS_CONTAINER_CREDENTIALS_FULL_URI: "$URL/broken" } });
-    expect(output).toMatch(/^1 fatal: .*not valid JSON\n$/);
-  });
+  if (isFullTier)
+    test("a malformed response with AWS keys is not quoted", async () => {
+      const { output } = await restore({ env: { AWS_CONTAINER_CREDENTIALS_FULL_URI: "$URL/broken" } });
+      expect(output).toMatch(/^1 fatal: .*not valid JSON\n$/);
+    });
 
   test("a node serves while its credential_process hangs, and leaves none of its processes behind", async () => {
     const { variables, home } = await prepare({
