@@ -267,7 +267,7 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     const address = await serveTcp((socket, head) =>
       socket.write(`HTTP/1.1 ${head.slice(5, 8)} X\r\nLocation: ${url}\r\nContent-Length: 0\r\n\r\n`),
     );
-    const hints = { 200: "not a hub", 301: "redirects", 400: "upgrade the hub", 403: "denies", 404: "not a hub" };
+    const hints = { 200: "not a hub", 301: "redirects", 400: "right scheme", 403: "denies", 404: "not a hub" };
     for (const [status, hint] of Object.entries(hints))
       await endsWith(dial(ports, `ws://${address}/${status}`), new RegExp(`^127.* status ${status} .*${hint}`));
   },
