@@ -46,8 +46,8 @@ function rows(options: Readonly<Record<string, AnyOption>>): string {
 const valueCell = ({ placeholder }: AnyOption): string => (placeholder === null ? "" : code(placeholder));
 const code = (text: string): string => (text === "" ? "" : `\`${text.replaceAll("|", "\\|")}\``);
 
-function about({ sentence, missing, ours }: AnyOption): string {
-  return `${ours ? "*quolite only.* " : ""}${sentence}${missing === undefined ? "" : ` *Not supported: ${missing}.*`}`;
+function about({ sentence, withoutEffect, ours }: AnyOption): string {
+  return `${ours ? "*quolite only.* " : ""}${sentence}${withoutEffect === undefined ? "" : ` *No effect: ${withoutEffect}.*`}`;
 }
 
 const typeNames = { bool: "boolean", string: "string", int: "number", uint: "number", duration: "string" } as const;
@@ -56,7 +56,7 @@ const typeNames = { bool: "boolean", string: "string", int: "number", uint: "num
 export function optionsSource(): string {
   const options = Object.assign({}, ...Object.values(optionGroups)) as Readonly<Record<string, AnyOption>>;
   const members = Object.entries(options)
-    .filter(([name, { missing }]) => name !== "version" && missing === undefined)
+    .filter(([name, { withoutEffect }]) => name !== "version" && withoutEffect === undefined)
     .map(([name, { sentence, type }]) => {
       const typeName = name === "join" ? "string | readonly string[]" : typeNames[type];
       return `  /** \`-${name}\`: ${sentence} */\n  readonly ${optionName(name)}?: ${typeName} | undefined;\n`;

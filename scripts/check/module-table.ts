@@ -556,6 +556,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   server: {
     modules: [
+      "base/schema",
       "cluster/identity",
       "cluster/copy",
       "requests/deduplication",
@@ -595,7 +596,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/tls",
       "service",
     ],
-    types: ["metrics", "sql/extensions", "consensus/node", "api/http", "peers/wire"],
+    types: ["metrics", "sql/extensions", "consensus/node", "api/http", "peers/wire", "sql/statistics"],
   },
   cli: {
     modules: [

@@ -8,11 +8,14 @@ test("docs/reference/flags.md equals the page generated from the option table", 
   expect(readFileSync(join(import.meta.dirname, "../../docs/reference/flags.md"), "utf8")).toBe(flagsPage());
 });
 
-test("docs/reference/rqlite.md names an alternative for exactly the unsupported flags", () => {
+test("docs/reference/rqlite.md lists exactly the flags without effect", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/reference/rqlite.md"), "utf8");
-  const rows = page.slice(page.indexOf("## Unsupported flags")).match(/^\| `-.*?\|/gm) ?? [];
+  const rows =
+    page
+      .slice(page.indexOf("## Flags without effect"), page.indexOf("## Differences from Litestream"))
+      .match(/^\| `-.*?\|/gm) ?? [];
   const listed = rows.flatMap((row) => [...row.matchAll(/`-([a-z-]+)`/g)].map(([, name]) => name));
-  expect(listed.sort()).toEqual(optionNames.filter((name) => optionTable[name].missing !== undefined));
+  expect(listed.sort()).toEqual(optionNames.filter((name) => optionTable[name].withoutEffect !== undefined));
 });
 
 test("docs/reference/flags.md lists every flag exactly once", () => {

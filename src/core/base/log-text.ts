@@ -17,9 +17,9 @@ export const logWord = (text: string): string =>
 export const logQuoted = (text: string): string => JSON.stringify(logPhrase(text));
 
 /** Like `logQuoted`, without the quotes. Put it last in its line. */
-export const logPhrase = (text: string): string =>
+export const logPhrase = (text: string, lengthMax = phraseLengthMax): string =>
   withoutSecrets(text)
-    .slice(0, phraseLengthMax)
+    .slice(0, lengthMax)
     .replace(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, " ");
 
 export type LogFields = Readonly<Record<string, string | null | undefined>>;

@@ -19,7 +19,6 @@ import {
   extensionPacks,
   logLevels,
   memoryShares,
-  type OptionName,
   type OptionValues,
   optionNames,
   optionTable,
@@ -132,8 +131,12 @@ export function parseCommandLine(
   const hint = (text: string): string => (program === "quolite" ? text : "");
   const parsed = parseFlags(optionTable, commandLine);
   if (!parsed.ok) return stopped(parsed.error, program);
-  const { values, given, rest } = parsed.value;
+  const { given, rest } = parsed.value;
+  const intervalFlag = given.has("otlp-metrics-interval") ? "otlp-metrics-interval" : "otlp-interval";
+  const values = { ...parsed.value.values, "otlp-metrics-interval": parsed.value.values[intervalFlag] };
   if (values.version) return exit(0, `${versionLine(program, environment)}\n`);
+  if (given.has("otlp-interval") && intervalFlag !== "otlp-interval")
+    return fatal("-otlp-interval is another name for -otlp-metrics-interval; give only one of them");
   const reapFlags = ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] as const;
   const tooLow = reapFlags.find((name) => given.has(name) && values[name] <= 0n);
   if (tooLow !== undefined) return fatal(`-${tooLow} must be greater than 0`);
@@ -148,7 +151,7 @@ export function parseCommandLine(
     return fatal(`a flag takes its value as -flag=${dir}; for a data directory of this name write ./${dir}`);
   const identity = validate(values, dir.trim(), environment.exists);
   if ("error" in identity) return fatal(identity.error + hint(addressAdvice(identity.error)));
-  const fault = boundError(values) ?? missingError(parsed.value) ?? backupError(parsed.value);
+  const fault = boundError(values) ?? backupError(parsed.value);
   if (fault !== null) return fatal(fault);
   const hub = hubOf(parsed.value, identity.httpAddress);
   if (!hub.ok) return fatal(hub.error);
@@ -248,11 +251,12 @@ function boundError(values: OptionValues): string | null {
   return header === undefined ? null : `-${header} must be printable ASCII`;
 }
 
-/** Returns an error for a flag whose feature is missing, unless the flag's value changes nothing. */
-function missingError({ values, given }: NodeFlags): string | null {
-  const name = optionNames.find((name) => given.has(name) && asksForMissing(name, values));
-  return name === undefined ? null : `-${name} is not supported yet: ${optionTable[name].missing}`;
-}
+/** Returns a line for each flag on the command line that has no effect. */
+const noticesOf = ({ given }: NodeFlags): readonly string[] =>
+  optionNames.flatMap((name) => {
+    const { withoutEffect } = optionTable[name];
+    return given.has(name) && withoutEffect !== undefined ? `-${name} has no effect: ${withoutEffect}` : [];
+  });
 
 /** Returns an error for a flag that has no effect without `-replicate`. */
 function backupError({ values, given }: NodeFlags): string | null {
@@ -262,11 +266,6 @@ function backupError({ values, given }: NodeFlags): string | null {
   if (values.replicate !== "") return null;
   const name = shippingFlags.find((name) => given.has(name));
   return name === undefined ? null : `-${name} needs -replicate`;
-}
-
-function asksForMissing(name: OptionName, values: OptionValues): boolean {
-  const { missing, initial, withoutEffect } = optionTable[name];
-  return missing !== undefined && values[name] !== initial && values[name] !== withoutEffect;
 }
 
 /** The meaning of `-http-threads=-1`. It leaves two cores to the main thread and the engine. */
@@ -287,12 +286,13 @@ type Machine = Pick<HostEnvironment, "os" | "cpus"> &
   Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax" | "memoryPlan">;
 
 function buildConfig(
-  { values, given }: NodeFlags,
+  flags: NodeFlags,
   identity: Identity,
   timing: RaftTiming,
   dataDir: string,
   machine: Machine,
 ): Omit<Config, "hub"> {
+  const { values, given } = flags;
   const { cpus, systemBytesMax, processBytesMax, memoryBytesMax, memoryPlan } = machine;
   const logLevel = logLevels.find((level) => level === values["raft-log-level"].toUpperCase());
   return Object.freeze<Omit<Config, "hub">>({
@@ -387,9 +387,11 @@ function buildConfig(
     }),
     requestKeysKeepMs: toMs(values["request-keys-keep"]),
     slowQueryMs: toMs(values["slow-query"]),
+    queryLog: values["query-log"] || null,
     dbTimeoutMs: toMs(values["db-timeout"]),
     httpLog: values["http-log"],
-    servesHeap: values["http-pprof"],
+    servesProfiles: values["http-pprof"],
+    notices: Object.freeze(noticesOf(flags)),
     otlp: otlp(values),
     cpuProfileFile: values["cpu-profile"] || null,
     heapProfileFile: values["mem-profile"] || null,
@@ -456,7 +458,7 @@ function otlp(values: OptionValues): OtlpConfig | null {
   });
   return Object.freeze({
     endpoint,
-    intervalMs: toMs(values["otlp-interval"]),
+    intervalMs: toMs(values["otlp-metrics-interval"]),
     tls: values["otlp-insecure"] ? null : tls,
   });
 }

@@ -239,12 +239,16 @@ export interface Config {
 
   /** Requests that take the database at least this long are logged; 0: off. */
   readonly slowQueryMs: number;
+  /** `stderr`, or the path of a configuration file; null: statements are not logged. */
+  readonly queryLog: string | null;
   /** The time limit of requests without a `db_timeout`. 0 means none. */
   readonly dbTimeoutMs: number;
   /** Whether every HTTP request is logged. */
   readonly httpLog: boolean;
-  /** Whether `/debug/pprof/heap` is served. */
-  readonly servesHeap: boolean;
+  /** Whether `/debug/pprof` is served. */
+  readonly servesProfiles: boolean;
+  /** What the node logs about flags that have no effect. */
+  readonly notices: readonly string[];
   /** Null: metrics are not sent. */
   readonly otlp: OtlpConfig | null;
   /** Files for profiles of the whole run; null: none. */

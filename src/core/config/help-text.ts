@@ -4,7 +4,7 @@ import { type OptionName, optionGroups, optionTable } from "./option-table.ts";
 
 /** An option as help, shell completions and the man page show it. */
 export interface ListedOption
-  extends Pick<AnyOption, "placeholder" | "sentence" | "initialText" | "initialSize" | "missing" | "choices"> {
+  extends Pick<AnyOption, "placeholder" | "sentence" | "initialText" | "initialSize" | "withoutEffect" | "choices"> {
   /** As on the command line: `-http-addr`; `-H` and `--host`. */
   readonly names: readonly string[];
 }
@@ -85,11 +85,11 @@ export const flagsText = (table: Options): string => optionsText(listFlags(table
 /** Returns options with their meanings. */
 export const optionsText = (options: readonly ListedOption[]): string => options.map(optionText).join("");
 
-function optionText({ names, placeholder, initialText, initialSize, sentence, missing }: ListedOption): string {
+function optionText({ names, placeholder, initialText, initialSize, sentence, withoutEffect }: ListedOption): string {
   const head = placeholder === null ? names.join(", ") : `${names.join(", ")} ${placeholder}`;
   const byDefault = initialText === "" ? "" : ` (default ${initialText})`;
   const lines = [`  ${head}${byDefault}`, `${column}${sentence}`];
   if (initialSize !== undefined) lines.push(`${column}${initialText} bytes are ${initialSize}.`);
-  if (missing !== undefined) lines.push(`${column}Not supported yet: ${missing}.`);
+  if (withoutEffect !== undefined) lines.push(`${column}No effect: ${withoutEffect}.`);
   return `${lines.join("\n")}\n`;
 }

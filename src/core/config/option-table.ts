@@ -165,6 +165,9 @@ const cluster = {
   "disco-key": string("rqlite", "KEY", "Key prefix in Consul or etcd."),
   "disco-config": string("", "JSON|FILE", "Configuration for -disco-mode, as JSON or the path of a JSON file."),
   "cluster-connect-timeout": duration(30n * second, "Timeout for connecting to another node."),
+  "node-max-request-size": size(1_073_741_824n, "Maximum size of a request from another node.", {
+    withoutEffect: "nodes send large data in pieces, and -http-body-max limits what they forward",
+  }),
   "compress-snap-transport": bool(false, "Compress the snapshots that this node sends, even on fast links."),
   "raft-non-voter": bool(false, "Run as a non-voting read replica."),
   hub: string("", "URL", "Run as a guest: keep a copy of the cluster at this URL, without being a member.", {
@@ -248,6 +251,9 @@ const queue = {
     "Time before a partial batch is written; 0 = never, negative = immediately.",
   ),
   "write-queue-tx": bool(false, "Run each queued request as a transaction."),
+  "write-queue-retry": int(1n, "N", "Number of times to retry a queued write.", {
+    withoutEffect: "a queued write is retried until it has been applied exactly once, or rejected",
+  }),
 };
 
 const transactions = {
@@ -317,6 +323,9 @@ const backup = {
     },
   ),
   "cdc-config": string("", "URL|FILE", "Destination for change data capture, which sends every row change."),
+  "cdc-as": string("", "USER", "User in the -auth file for change data capture between nodes.", {
+    withoutEffect: "the webhook's position is replicated with the log, which needs no user",
+  }),
   "cdc-keep": size(
     8_589_934_592n,
     "Maximum disk space for row changes that -cdc-config has not yet delivered; at most half of the free space.",
@@ -337,6 +346,7 @@ const monitoring = {
       ours: true,
     },
   ),
+  "query-log": string("", "stderr|FILE", "Log every statement with its values, or those that the JSON file selects."),
   "http-log": bool(
     false,
     "Log each HTTP request: client, method, path (no query string), status, duration, user and database.",
@@ -345,13 +355,14 @@ const monitoring = {
     },
   ),
   "otlp-endpoint": string("", "HOST:PORT", "OTLP collector (gRPC) to send metrics to."),
-  "otlp-interval": duration(30n * second, "How often metrics are sent to the collector."),
+  "otlp-metrics-interval": duration(30n * second, "How often metrics are sent to the collector."),
+  "otlp-interval": duration(30n * second, "Another name for -otlp-metrics-interval.", { ours: true }),
   "otlp-insecure": bool(false, "Send metrics without TLS."),
   "otlp-no-verify": bool(false, "Skip verification of the collector's certificate."),
   "otlp-ca-cert": string("", "FILE", "PEM file of CA certificates for verifying the collector."),
   "otlp-cert": string("", "FILE", "PEM client certificate to present to the collector."),
   "otlp-key": string("", "FILE", "PEM private key for -otlp-cert."),
-  "http-pprof": bool(false, "Serve heap snapshots at /debug/pprof/heap. They contain passwords and keys."),
+  "http-pprof": bool(false, "Serve profiles at /debug/pprof. Heap snapshots contain passwords and keys."),
   "cpu-profile": string(
     "",
     "FILE",
@@ -359,7 +370,7 @@ const monitoring = {
   ),
   "mem-profile": string("", "FILE", "Write a main-thread heap snapshot here at shutdown (.heapsnapshot for Chrome)."),
   "trace-profile": string("", "FILE", "File to write an execution trace to.", {
-    missing: "use -cpu-profile, or node --trace-event-categories v8,node",
+    withoutEffect: "there is no Go runtime to trace; use -cpu-profile, or node --trace-event-categories v8,node",
   }),
 };
 

@@ -63,10 +63,8 @@ export function parseGoDurationValue(text: string): Outcome<bigint, ValueError> 
 type OptionType = "bool" | "string" | "int" | "uint" | "duration";
 
 interface OptionDetails {
-  /** Reason why this version refuses other values than the default, as the end of a sentence. */
-  readonly missing?: string;
-  /** Another value that has no effect, so that it is not refused. */
-  readonly withoutEffect?: boolean | bigint;
+  /** Why the flag is accepted but has no effect, as the end of a sentence. */
+  readonly withoutEffect?: string;
   /** All values that the flag can have. Absent: too many to list. */
   readonly choices?: readonly string[];
   /** Whether the flag is quolite's own and not one of rqlite's. */

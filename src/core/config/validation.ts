@@ -118,7 +118,7 @@ function otlpError(values: OptionValues): string | null {
   if (isEmpty(endpoint)) return secured || values["otlp-insecure"] ? "OTLP options require -otlp-endpoint" : null;
   if (endpoint.includes("://")) return "-otlp-endpoint must not include a protocol scheme";
   if (!isAddress(endpoint)) return "-otlp-endpoint is not a valid address";
-  if (values["otlp-interval"] <= 0n) return "-otlp-interval must be greater than zero";
+  if (values["otlp-metrics-interval"] <= 0n) return "-otlp-metrics-interval must be greater than zero";
   if (values["otlp-insecure"] && secured) return "-otlp-insecure cannot be used with other OTLP TLS options";
   return null;
 }

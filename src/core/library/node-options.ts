@@ -208,11 +208,15 @@ export interface NodeOptions {
   readonly changesKeep?: number | undefined;
   /** `-slow-query`: Log statements that spend at least this long in the database, with their values redacted; 0 = disabled. */
   readonly slowQuery?: string | undefined;
+  /** `-query-log`: Log every statement with its values, or those that the JSON file selects. */
+  readonly queryLog?: string | undefined;
   /** `-http-log`: Log each HTTP request: client, method, path (no query string), status, duration, user and database. */
   readonly httpLog?: boolean | undefined;
   /** `-otlp-endpoint`: OTLP collector (gRPC) to send metrics to. */
   readonly otlpEndpoint?: string | undefined;
-  /** `-otlp-interval`: How often metrics are sent to the collector. */
+  /** `-otlp-metrics-interval`: How often metrics are sent to the collector. */
+  readonly otlpMetricsInterval?: string | undefined;
+  /** `-otlp-interval`: Another name for -otlp-metrics-interval. */
   readonly otlpInterval?: string | undefined;
   /** `-otlp-insecure`: Send metrics without TLS. */
   readonly otlpInsecure?: boolean | undefined;
@@ -224,7 +228,7 @@ export interface NodeOptions {
   readonly otlpCert?: string | undefined;
   /** `-otlp-key`: PEM private key for -otlp-cert. */
   readonly otlpKey?: string | undefined;
-  /** `-http-pprof`: Serve heap snapshots at /debug/pprof/heap. They contain passwords and keys. */
+  /** `-http-pprof`: Serve profiles at /debug/pprof. Heap snapshots contain passwords and keys. */
   readonly httpPprof?: boolean | undefined;
   /** `-cpu-profile`: Write a CPU profile of the main thread to this file at shutdown (.cpuprofile for Chrome). */
   readonly cpuProfile?: string | undefined;

@@ -134,7 +134,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     processMemory: processMemory(options),
     authorizer: credentials.authorizer,
     userOf: credentials.userOf,
-    servesHeap: config.servesHeap,
+    servesProfiles: config.servesProfiles,
     revocations: new Revocations(credentials.isRevoked, timers),
     entropy,
     gunzip: options.ports.gunzip,

@@ -1,4 +1,5 @@
 /** What each stage of a node's assembly passes on to the later ones. `node-server.ts` explains their order. */
+
 import type { App } from "../api/routes/mod.ts";
 import type { ClusterKeys, NodeCredentials } from "../auth/mod.ts";
 import type { Hasher } from "../base/mod.ts";
@@ -13,6 +14,7 @@ import type { ClosingTimes, Logger, RuntimePorts } from "../ports/mod.ts";
 import type { QueuedWrites } from "../requests/queue/mod.ts";
 import type { Service } from "../service/mod.ts";
 import type { Extensions } from "../sql/extensions/mod.ts";
+import type { QueryLogSettings } from "../sql/statistics/mod.ts";
 import type { Backups } from "./backups.ts";
 import type { ChangesWebhook } from "./changes-webhook.ts";
 import type { Guests } from "./guests/mod.ts";
@@ -128,6 +130,7 @@ export interface Prepared extends PeerAccess {
   readonly hasher: Hasher;
   readonly credentials: NodeCredentials;
   readonly joinAddresses: JoinAddresses;
+  readonly queryLog: QueryLogSettings | undefined;
 }
 
 export interface Listening {

@@ -85,6 +85,7 @@ function startHost(base: NodeBase, { prepared, opened, wasm, hostOpened }: Build
     sizes,
     log,
     statementLog,
+    queryLog: prepared.queryLog,
     wasm,
     extensionFiles,
     network: prepared.network,

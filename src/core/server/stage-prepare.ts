@@ -2,8 +2,9 @@ import { openClusterKeys, openCredentials } from "../auth/mod.ts";
 import { createHasher, done, failed, type Hasher, type Outcome } from "../base/mod.ts";
 import { createJoinAddresses } from "../cluster/discovery/mod.ts";
 import { apiUrlOf } from "../cluster/host/mod.ts";
-import type { HubConfig } from "../config/mod.ts";
+import { type HubConfig, readNamedFile } from "../config/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
+import type { QueryLogSettings } from "../sql/statistics/mod.ts";
 import { GuestOutbox } from "./guest-outbox.ts";
 import { isMarkedSecured } from "./missing-key.ts";
 import type { NodeBase, PeerAccess, Prepared } from "./node-stages.ts";
@@ -17,12 +18,15 @@ export async function prepare(base: NodeBase): Promise<Outcome<Prepared>> {
   const wasm = system.loadWasm();
   // An error is reported where the module is used.
   wasm.catch(() => undefined);
+  for (const notice of config.notices) base.say(notice);
   const profiled = await base.profiles.start();
   if (!profiled.ok) return profiled;
   const backups = await base.backups.load(config);
   if (!backups.ok) return backups;
   const webhook = await base.webhook.load(config);
   if (!webhook.ok) return webhook;
+  const queryLog = await loadQueryLog(base);
+  if (!queryLog.ok) return failed(`failed to create query-log config: ${queryLog.error}`);
   const hasher = await createHasher();
   const peers = await (config.hub === null ? prepareMember(base, hasher) : prepareGuest(base, config.hub, hasher));
   if (!peers.ok) return peers;
@@ -37,7 +41,23 @@ export async function prepare(base: NodeBase): Promise<Outcome<Prepared>> {
   const own = { id: config.nodeId, api_addr: apiUrlOf(config), addr: config.raftAdvertised.text };
   const joinAddresses = await createJoinAddresses(config, own, { ...ports, log });
   if (!joinAddresses.ok) return joinAddresses;
-  return done({ ...peers.value, wasm, hasher, credentials: credentials.value, joinAddresses: joinAddresses.value });
+  return done({
+    ...peers.value,
+    wasm,
+    hasher,
+    credentials: credentials.value,
+    joinAddresses: joinAddresses.value,
+    queryLog: queryLog.value,
+  });
+}
+
+async function loadQueryLog({ config, ports, say }: NodeBase): Promise<Outcome<QueryLogSettings | undefined>> {
+  if (config.queryLog === null) return done(undefined);
+  if (config.queryLog === "stderr") return done({ durationMsMin: 0, showsValues: true });
+  const text = readNamedFile(ports.files, config.queryLog);
+  if (!text.ok) return failed(`expected stderr or a configuration file: ${text.error}`);
+  const { parseQueryLogFile } = await import("./query-log-file.ts");
+  return parseQueryLogFile(text.value, (key) => say(`unknown member ${JSON.stringify(key)} of -query-log is ignored`));
 }
 
 async function prepareMember(base: NodeBase, hasher: Hasher): Promise<Outcome<PeerAccess>> {

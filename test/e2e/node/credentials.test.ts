@@ -60,7 +60,7 @@ describe.each(runtimesFor("bun"))("credentials on %s", (runtime) => {
     write([...users, { username: "*", perms: ["ready"] }]);
     const key = join(workspace(), "tokens.pem");
     writeFileSync(key, issuer.publicKey);
-    const server = await startNode(runtime, undefined, ["-auth", file, "-auth-jwt-key", key]);
+    const server = await startNode(runtime, undefined, ["-auth", file, "-auth-jwt-key", key, "-http-pprof"]);
     const { port } = server;
     const statusOf = async (path: string, header = ""): Promise<number> =>
       (await ask(port, path, "PROPFIND", header)).status;

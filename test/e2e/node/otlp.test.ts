@@ -22,7 +22,7 @@ const pem = (name: string): string => join(import.meta.dirname, `../../fixtures/
 const sendsTo = (endpoint: string, ...flags: readonly string[]): readonly string[] => [
   "-otlp-endpoint",
   endpoint,
-  "-otlp-interval",
+  "-otlp-metrics-interval",
   "100ms",
   ...flags,
 ];

@@ -26,7 +26,7 @@ test.each(runtimesFor("node"))(
       { username: "*", perms: ["ready", "status"] },
     ];
     writeFileSync(usersFile, JSON.stringify(users));
-    const flags = ["-cpu-profile", cpuFile, "-mem-profile", heapFile, "-auth", usersFile];
+    const flags = ["-cpu-profile", cpuFile, "-mem-profile", heapFile, "-auth", usersFile, "-http-pprof"];
     const whole = await startNode(runtime, undefined, flags);
     expect((await fetch(`${whole.url}/debug/pprof/profile?seconds=0.2`)).status).toBe(503);
     expect((await fetch(`${whole.url}/debug/pprof/heap`)).status).toBe(401);

@@ -36,7 +36,7 @@ function exitOf(line: string, program: Program = "rqlited"): Extract<CommandLine
 
 test("every size flag accepts a unit such as MiB", () => {
   const sizes = optionNames.filter((name) => optionTable[name].placeholder === "BYTES");
-  expect(sizes).toHaveLength(10);
+  expect(sizes).toHaveLength(11);
   for (const name of sizes) expect(optionTable[name].parse("512MiB")).toEqual({ ok: true, value: 2n ** 29n });
   expect(configOf("-memory-max 512MiB data").processBytesMax).toBe(2 ** 29);
 });
@@ -166,7 +166,7 @@ describe("help", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed.slice(0, 4)).toEqual(["node-id", "http-addr", "raft-addr", "join"]);
     expect(listed.sort()).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(116);
+    expect(listed).toHaveLength(121);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");
@@ -270,7 +270,7 @@ describe("flag validation reports the first broken rule", () => {
     ["-otlp-endpoint=a -otlp-interval=0 D", "-otlp-endpoint is not a valid address"],
     [
       "-otlp-endpoint=a:1 -otlp-interval=0 -otlp-insecure -otlp-no-verify D",
-      "-otlp-interval must be greater than zero",
+      "-otlp-metrics-interval must be greater than zero",
     ],
     [
       "-otlp-endpoint=a:1 -otlp-insecure -otlp-no-verify D",
@@ -319,28 +319,21 @@ describe("Raft timeouts", () => {
   });
 });
 
-describe("unsupported flags", () => {
-  const other = { bool: "=true", string: "=a:1", int: "=7", uint: "=7", duration: "=7s" };
-  const missing = optionNames.filter((name) => optionTable[name].missing !== undefined);
-
-  test.each(missing)("the unsupported flag -%s is rejected unless it has its default value", (name) => {
-    const option = optionTable[name];
-    expect(option.missing).toMatch(/[^.\n]$/);
-    const message = fatalOf(`-${name}${other[option.type]} D`);
-    // Some of these flags break another rule first if they stand alone.
-    const rule = /must be|requires?|does not exist|required/;
-    if (!rule.test(message)) expect(message).toBe(`-${name} is not supported yet: ${option.missing}`);
-    expect(parse(`-${name}=${option.type === "bool" ? "false" : option.initialText} D`).type).toBe(
-      name.startsWith("raft-reap") ? "exit" : "run",
-    );
-  });
+describe("rqlite's flags", () => {
+  test.each(optionNames.filter((name) => optionTable[name].withoutEffect !== undefined))(
+    "the flag -%s changes nothing, and the node says why",
+    (name) => {
+      const notices = [`-${name} has no effect: ${optionTable[name].withoutEffect}`];
+      expect(configOf(`-${name}=7 D`)).toEqual({ ...configOf("D"), notices });
+    },
+  );
   test("an interval of 0 is accepted for -auto-optimize-int and -auto-vacuum-int", () => {
     expect(parse("-auto-optimize-int=0 -auto-vacuum-int=0 D").type).toBe("run");
   });
-  test("an unsupported flag is rejected even among supported ones", () => {
-    expect(fatalOf("-disco-mode=dns -bootstrap-expect=1 -trace-profile=f D")).toMatch(
-      /^-trace-profile is not supported yet: /,
-    );
+  test("the interval of OTLP has two names, of which only one can be given", () => {
+    for (const name of ["otlp-metrics-interval", "otlp-interval"])
+      expect(configOf(`-otlp-endpoint=a:1 -${name}=7s D`).otlp?.intervalMs).toBe(7000);
+    expect(fatalOf("-otlp-metrics-interval=1s -otlp-interval=2s D")).toMatch(/give only one of them/);
   });
 });
 
@@ -437,7 +430,9 @@ describe("the settings", () => {
       slowQueryMs: 0,
       dbTimeoutMs: 0,
       httpLog: false,
-      servesHeap: false,
+      servesProfiles: false,
+      notices: [],
+      queryLog: null,
       otlp: null,
       cpuProfileFile: null,
       heapProfileFile: null,

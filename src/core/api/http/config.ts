@@ -43,8 +43,8 @@ export interface HttpConfig {
   readonly takesTokens: boolean;
   /** Whether the node has a file of users (`-auth`). */
   readonly takesPasswords: boolean;
-  /** Whether heap snapshots, which contain every secret, are served. Serving threads have no such route. */
-  readonly servesHeap?: boolean;
+  /** Whether `/debug/pprof` is served, whose heap snapshots contain every secret. Serving threads have no such route. */
+  readonly servesProfiles?: boolean;
   /** Finds a client's address if another Hono app has mounted this one: the runtime's own `getConnInfo`. */
   readonly getConnInfo?: GetConnInfo;
   /** Size limit for a request body with statements. Database files are streamed and have no limit. */

@@ -155,16 +155,19 @@ const path = "/debug/pprof";
 const secondsDefault = 30;
 const secondsMax = 300;
 
+const profilesOff = textError(404, "profiles are served only with the flag -http-pprof");
+
 const index = `Profiles of the main thread, which serves HTTP and runs Raft:
 
 ${path}/profile?seconds=30  what it does in that time; open it as a .cpuprofile in Chrome or VS Code
-${path}/heap                all objects of its heap, secrets too: only with -http-pprof and the permission "all".
+${path}/heap                all objects of its heap, secrets too: only with the permission "all".
                                  Open it as a .heapsnapshot. The node stands still meanwhile
 ${path}/cmdline             the command line, with zeros between its words
 `;
 
 /** `/debug/pprof`: profiles in V8's formats, at the paths of Go's. */
 export const pprof: ApiHandler = (c) => {
+  if (c.var.config.servesProfiles !== true) return send(c, profilesOff);
   c.header("Content-Type", contentTypes.text);
   switch (c.var.target.path.slice(path.length)) {
     case "":
@@ -183,11 +186,7 @@ export const pprof: ApiHandler = (c) => {
 
 /** `/debug/pprof/heap`: a snapshot of the heap. It contains passwords, requests and rows. */
 export const heap: ApiHandler = async (c) => {
-  if (c.var.config.servesHeap !== true)
-    return send(
-      c,
-      textError(404, "a heap snapshot contains the node's passwords and keys, so it needs the flag -http-pprof"),
-    );
+  if (c.var.config.servesProfiles !== true) return send(c, profilesOff);
   c.header("Content-Type", contentTypes.binary);
   return c.body(await c.var.service.heapProfile());
 };

@@ -56,7 +56,7 @@ export async function readGuide(
 }
 
 const supported = (options: readonly ListedOption[]): readonly ListedOption[] =>
-  options.filter(({ missing }) => missing === undefined);
+  options.filter(({ withoutEffect }) => withoutEffect === undefined);
 
 /** Returns the text of `quolite help`. */
 export function overview(commands: Readonly<Record<string, DocumentedCommand>>): string {

@@ -3,7 +3,7 @@ import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { type RuntimePorts, threadDelays } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/deduplication/mod.ts";
-import { StatementCollector } from "../../sql/statistics/mod.ts";
+import { QueryLog, StatementCollector } from "../../sql/statistics/mod.ts";
 import type { CheckpointCommand } from "../../storage/files/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import {
@@ -89,7 +89,12 @@ export class OpenStore {
     this.recent.logged(recovered.answers, recovered.frames);
     this.recent.commit(commitIndex);
     this.settings = new SettingsHistory(recovered.log.settings, commitIndex);
-    this.collector = new StatementCollector(ports, (rows) => events.reported({ type: "statements", rows }));
+    const queryLog = QueryLog.of(readers.data.queryLog, ports.timers, (note) =>
+      events.reported({ type: "note", request: null, note }),
+    );
+    this.collector = new StatementCollector({ ...ports, queryLog }, (rows) =>
+      events.reported({ type: "statements", rows }),
+    );
     const load = () =>
       loadInlineReader({ ...this.readerData(), counts: metrics.db }, { ...ports, collector: this.collector });
     this.shortReads = new ShortReads(ports, {

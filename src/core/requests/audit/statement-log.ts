@@ -48,6 +48,9 @@ export class StatementLog {
         );
         break;
       }
+      case "queries":
+        for (const line of note.lines) this.#parts.log.log("db-query", line);
+        break;
       default:
         unreachable(note);
     }

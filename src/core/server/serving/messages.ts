@@ -4,7 +4,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import type { HistogramCounts, MetricChanges } from "../../metrics/mod.ts";
 import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod.ts";
 import type { ReadLevel, Reply, RequestOptions, ServiceCall } from "../../service/mod.ts";
-import type { StatementRow } from "../../sql/statistics/mod.ts";
+import type { QueriesNote, StatementRow } from "../../sql/statistics/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
 import type { CommitRing } from "./commit-ring.ts";
@@ -116,6 +116,7 @@ export interface MainSide extends GuestEvents {
   confirm(nothing: undefined): Promise<{ readonly isConfirmed: boolean }>;
   answered(request: AnsweredRequest): void;
   statements(report: { readonly rows: readonly StatementRow[] }): void;
+  queries(note: QueriesNote): void;
   notice(line: { readonly text: string }): void;
   refusedHandshake(about: { readonly remoteAddress: string; readonly reason: string }): void;
   /** A route has thrown, or the reader has found corrupt data. */

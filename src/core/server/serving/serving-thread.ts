@@ -129,6 +129,7 @@ export class ServingThread {
       confirm: async () => ({ isConfirmed: await this.#node.confirm() }),
       answered: (request) => config.answered?.(request),
       statements: ({ rows }) => this.#node.host()?.statements.add(rows),
+      queries: (note) => this.#node.host()?.statementLog.noted(undefined, note),
       notice: ({ text }) => config.notice(text),
       refusedHandshake: ({ remoteAddress, reason }) => this.#node.refusedHandshake(remoteAddress, reason),
       failed: (error) => config.failed(unpackError(error)),

@@ -1,7 +1,7 @@
 import { AssertionError, type LogIndex, logIndex, present } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import type { ReadLevel, Reply, StatementCall } from "../../service/mod.ts";
-import { StatementCollector } from "../../sql/statistics/mod.ts";
+import { QueryLog, StatementCollector } from "../../sql/statistics/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
 import { mayBeShortRead, type RunCounts } from "../../storage/work/mod.ts";
@@ -193,7 +193,10 @@ export class ThreadReads {
     const history = new History(base);
     // The main thread counts this thread as a reader until the thread ends.
     const unreported = (): void => undefined;
-    const collector = new StatementCollector(this.#ports, (rows) => this.#link.notify("statements", { rows }));
+    const queryLog = QueryLog.of(data.queryLog, this.#ports.timers, (note) => this.#link.notify("queries", note));
+    const collector = new StatementCollector({ ...this.#ports, queryLog }, (rows) =>
+      this.#link.notify("statements", { rows }),
+    );
     const reads = new ShortReads(this.#ports, {
       history,
       turnMs,

@@ -109,6 +109,7 @@ export interface WasmExports {
   sqlite3_set_auxdata(context: number, argument: number, data: number, destroy: number): void;
   sqlite3_set_last_insert_rowid(database: number, rowid: bigint): void;
   sqlite3_sql(statement: number): number;
+  sqlite3_expanded_sql(statement: number): number;
   sqlite3_step(statement: number): number;
   sqlite3_stmt_busy(statement: number): number;
   sqlite3_stmt_isexplain(statement: number): number;

@@ -1,5 +1,6 @@
-/** sql/statistics: measures clients' statements, for `GET /statements` and the slow query log. */
+/** sql/statistics: measures clients' statements, for `GET /statements` and the query logs. */
 
+export { QueryLog, type QueryLogSettings } from "./query-log.ts";
 export { SlowLog } from "./slow-log.ts";
 export * from "./statement-collector.ts";
 export * from "./statement-notes.ts";

@@ -12,6 +12,7 @@ import { type ParsedBody, sqlSummary } from "../request/mod.ts";
 import { isOwnSql } from "../results/mod.ts";
 import type { SqlConnection, SqlStatement } from "../sqlite/mod.ts";
 import { Allowance } from "./allowance.ts";
+import type { QueryLog } from "./query-log.ts";
 import type { SlowLog } from "./slow-log.ts";
 import { addSchemaStatement, type SchemaStatement, type SendNote, type StatementNote } from "./statement-notes.ts";
 import type { StatementRow } from "./statement-rows.ts";
@@ -74,6 +75,7 @@ export class StatementCollector {
   readonly #slowLog: SlowLog | null;
   readonly #slowMs: number;
   readonly #sendNote: SendNote | null;
+  readonly #queryLog: QueryLog | null;
   readonly #allowance = new Allowance(allowanceUs.burst, allowanceUs.perSecond);
   readonly #newSummaries = new Allowance(newSummaries.burst, newSummaries.perSecond);
   /** The unreported sums, by summary and database. */
@@ -86,13 +88,14 @@ export class StatementCollector {
   #random = 1;
 
   constructor(
-    ports: { readonly clock: Clock; readonly timers: Pick<Timers, "after"> },
+    ports: { readonly clock: Clock; readonly timers: Pick<Timers, "after">; readonly queryLog?: QueryLog | null },
     report: (rows: readonly StatementRow[]) => void,
     slowLog: SlowLog | null = null,
     sendNote: SendNote | null = null,
   ) {
     this.#clock = ports.clock;
     this.#timers = ports.timers;
+    this.#queryLog = ports.queryLog ?? null;
     this.#report = report;
     this.#slowLog = slowLog;
     this.#sendNote = sendNote;
@@ -104,13 +107,14 @@ export class StatementCollector {
     const { elapsedMs } = run;
     const { scanSteps, vmSteps, autoIndexRows } = statement.takeWork();
     const isSlow = elapsedMs >= this.#slowMs;
+    const db = connection.tenant?.name ?? null;
+    const isUsable = run.isOrderly && !connection.isAborted && !connection.closed;
+    this.#queryLog?.ran({ attempt: this.#attempt, sql, statement: isUsable ? statement : null, db, elapsedMs });
     if (elapsedMs < ownMsMin && isOwnSql(sql)) return;
     if (this.#attempt !== null) {
       this.#attempt.statements++;
       this.#attempt.totalMs += elapsedMs;
     }
-    const db = connection.tenant?.name ?? null;
-    const isUsable = run.isOrderly && !connection.isAborted && !connection.closed;
     const known = statement.summary === null ? undefined : this.#pending.get(statement.summary)?.get(db);
     const isExact = known !== undefined || isSlow || !isUsable || this.#admits(connection, statement, sql, elapsedMs);
     const weight = isExact ? 1 : this.#sample();
@@ -173,6 +177,7 @@ export class StatementCollector {
   /** Takes back the calls and returned rows of an attempt whose request will run again. Its time and work were spent, so they stay. */
   retract(attempt: Attempt | null = this.#attempt): void {
     this.undone(attempt);
+    if (attempt !== null) this.#queryLog?.retract(attempt);
     for (const { row, calls, rows } of attempt?.counted.splice(0) ?? []) {
       // If `row` has been reported, the next report corrects it.
       const pending = this.#rowOf(row.sql, row.db);

@@ -16,8 +16,15 @@ export interface SchemaStatement {
   more: number;
 }
 
+/** Lines of `-query-log`, which may be of several requests. */
+export interface QueriesNote {
+  readonly type: "queries";
+  readonly lines: readonly string[];
+}
+
 /** A null `part` means the request as a whole. */
 export type StatementNote =
+  | QueriesNote
   | { readonly type: "slow"; readonly part: number | null; readonly text: string; readonly skipped: number }
   | { readonly type: "refusal"; readonly part: number; readonly db: string | null; readonly reason: string }
   /** What the request's next commit contains. It replaces the note of an earlier attempt. */

@@ -3,7 +3,7 @@ import type { RuntimePorts } from "../../ports/mod.ts";
 import type { Extensions, ScriptThreadData } from "../../sql/extensions/mod.ts";
 import type { StatementLimits } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
-import type { StatementCollector } from "../../sql/statistics/mod.ts";
+import type { QueryLogSettings, StatementCollector } from "../../sql/statistics/mod.ts";
 import type { MemoryShare } from "./sql-memory.ts";
 
 /** Start data that every instance of SQLite needs. */
@@ -28,6 +28,7 @@ export interface StatementSettings {
   readonly foreignKeys: boolean;
   /** Threshold of the slow query log (`SlowLog`), which only worker threads write to. Infinity turns it off. */
   readonly slowMs: number;
+  readonly queryLog?: QueryLogSettings | undefined;
   readonly bounds: StatementLimits;
   /** How long idempotency keys are kept. They never expire without it. */
   readonly keysKeepMs?: number;

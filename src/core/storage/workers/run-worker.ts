@@ -12,7 +12,7 @@ import {
 } from "../../ports/mod.ts";
 import type { ModuleDescription, ScriptPlace, ScriptThreadData } from "../../sql/extensions/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
-import { SlowLog, StatementCollector } from "../../sql/statistics/mod.ts";
+import { QueryLog, SlowLog, StatementCollector } from "../../sql/statistics/mod.ts";
 import { importBackgroundWorker } from "../background/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { InlineReader, InlineReaderOptions } from "../reader/mod.ts";
@@ -127,10 +127,11 @@ function scriptPlace({ isThread, post }: WorkerScope, shared: SharedCalls | null
   };
 }
 
-function collectorOf({ slowMs }: StatementSettings, ports: ProgramPorts, post: Post): StatementCollector {
-  const slowLog = new SlowLog(slowMs, ports.clock);
+function collectorOf(settings: StatementSettings, ports: ProgramPorts, post: Post): StatementCollector {
+  const slowLog = new SlowLog(settings.slowMs, ports.clock);
+  const queryLog = QueryLog.of(settings.queryLog, ports.timers, (note) => post({ type: "note", request: null, note }));
   return new StatementCollector(
-    ports,
+    { ...ports, queryLog },
     (rows) => post({ type: "statements", rows }),
     slowLog,
     (request, note) => post({ type: "note", request, note }),

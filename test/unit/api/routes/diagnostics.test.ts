@@ -162,14 +162,16 @@ test.each([
   ["/", 200, /profile\?seconds=30/],
   ["/cmdline", 200, /^quolite\0-fk$/],
   ["/symbol", 200, /^num_symbols: 0\n$/],
-  ["/heap", 404, /needs the flag -http-pprof\n$/],
+  ["/heap", 200, /^\{\}$/],
   ["/profile", 200, /^\{\}$/],
   ["/profile?seconds=0", 400, /^seconds must be above 0 and at most 300\n$/],
   ["/profile?seconds=x", 400, /^seconds must/],
   ["/goroutine", 404, /^Unknown profile\n$/],
   ["heap", 404, /^Unknown profile\n$/],
 ])("GET /debug/pprof%s returns status %i with the expected body", async (path, status, text) => {
-  const response = await new FakeNode().get(`/debug/pprof${path}`);
+  const response = await new FakeNode({}, { servesProfiles: true }).get(`/debug/pprof${path}`);
   expect(response.status).toBe(status);
   expect(await response.text()).toMatch(text);
+  const withoutFlag = await new FakeNode().get(`/debug/pprof${path}`);
+  expect([withoutFlag.status, await withoutFlag.text()]).toEqual([404, expect.stringContaining("-http-pprof")]);
 });

@@ -17,7 +17,7 @@ function startNode(): FakeNode {
     leader: async () => ({ type: "leader", node: report }) as const,
     boot: async () => ({ type: "redirect", leaderUrl: "http://lead:4001" }) as const,
   };
-  return new FakeNode(services, { getConnInfo, servesHeap: true, answered: (about) => answered.push(about) });
+  return new FakeNode(services, { getConnInfo, servesProfiles: true, answered: (about) => answered.push(about) });
 }
 
 const byRoute = startNode();
