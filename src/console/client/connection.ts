@@ -3,6 +3,7 @@ import { signal } from "@preact/signals";
 import {
   attemptOfResponse,
   backoffMs,
+  errorTextOf,
   explainedText,
   KeySlots,
   type NodeResponse,
@@ -74,7 +75,7 @@ export class Refusal extends Error {
 
   constructor(response: NodeResponse, text = response.text) {
     const { status } = response;
-    super(text.trim() || `The node answered with status ${status}.`);
+    super(errorTextOf(text).trim() || `The node answered with status ${status}.`);
     this.status = status;
     this.response = response;
   }

@@ -25,8 +25,9 @@ const path = "console/session";
 /** Null until the node has answered. */
 export const session = signal<Session | null>(null);
 
-export const may = (permission: "query" | "execute" | "status" | "backup" | "load" | "leader-ops" | "all"): boolean =>
-  session.value?.permissions?.includes(permission) ?? false;
+export const may = (
+  permission: "query" | "execute" | "status" | "backup" | "load" | "leader-ops" | "promote" | "demote" | "all",
+): boolean => session.value?.permissions?.includes(permission) ?? false;
 
 /** Change streams, imports, schema changes and the list of databases need a permission that is not limited to tables. */
 export const mayFully = (permission: "query" | "execute"): boolean => may(permission) && !session.value?.tables;

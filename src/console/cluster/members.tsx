@@ -20,7 +20,27 @@ const lagTolerated = 2;
 
 const known = (value: number | null, text: (value: number) => string): string => (value === null ? "" : text(value));
 
-function MemberRow({ member, timeMs }: { readonly member: Member; readonly timeMs: number }): VNode {
+const roleChanges = {
+  promote: { label: "Promote", effect: "It will vote, so the quorum depends on it." },
+  demote: { label: "Demote", effect: "It will be a read replica, which has no vote and never leads." },
+} as const;
+
+function RoleButton({ id, voter }: Pick<Member, "id" | "voter">): VNode | null {
+  const { isBusy, start } = useAction(complain);
+  const change = voter ? "demote" : "promote";
+  const { label, effect } = roleChanges[change];
+  if (!may(change)) return null;
+  async function ask(): Promise<void> {
+    if (confirm(`${label} ${id}? ${effect}`)) await sendOnce(change, { body: { id } });
+  }
+  return (
+    <Button kind="link" label={`${label} ${id}`} isBusy={isBusy} onClick={() => start(ask)}>
+      {label}
+    </Button>
+  );
+}
+
+function MemberRow({ member, cluster }: { readonly member: Member; readonly cluster: Cluster }): VNode {
   const { id, role, lag } = member;
   const moving = useAction(complain);
   const root = rootOf(member);
@@ -48,7 +68,7 @@ function MemberRow({ member, timeMs }: { readonly member: Member; readonly timeM
       </td>
       <td class="right wide">{known(member.database_bytes, sizeText)}</td>
       <td class="right wide">{known(member.memory_bytes, sizeText)}</td>
-      <td class="right wide">{known(member.started_at, (startMs) => durationText(timeMs - startMs))}</td>
+      <td class="right wide">{known(member.started_at, (startMs) => durationText(cluster.time - startMs))}</td>
       <td class="right">
         {role === "follower" && may("leader-ops") && (
           <Button
@@ -59,7 +79,8 @@ function MemberRow({ member, timeMs }: { readonly member: Member; readonly timeM
           >
             Make leader
           </Button>
-        )}
+        )}{" "}
+        {cluster.nodes.length > 1 && <RoleButton id={id} voter={member.voter} />}
       </td>
     </tr>
   );
@@ -84,7 +105,7 @@ export const Members = ({ cluster }: { readonly cluster: Cluster }): VNode => (
     </thead>
     <tbody>
       {cluster.nodes.map((member) => (
-        <MemberRow key={member.id} member={member} timeMs={cluster.time} />
+        <MemberRow key={member.id} member={member} cluster={cluster} />
       ))}
     </tbody>
   </table>

@@ -6,6 +6,8 @@ export const clientPermissions = [
   "load",
   "snapshot",
   "remove",
+  "promote",
+  "demote",
   "status",
   "ready",
   "leader-ops",
@@ -16,7 +18,8 @@ export const clientPermissions = [
 /** `replicate` admits a guest, which only a token can do. */
 export const tokenPermissions = [...clientPermissions, "replicate"] as const;
 
-const permissions = [...tokenPermissions, "join", "join-read-only"] as const;
+/** `cdc-hwm-update` is accepted for the sake of rqlite's credentials files. Nothing needs it. */
+const permissions = [...tokenPermissions, "join", "join-read-only", "cdc-hwm-update"] as const;
 
 export type Permission = (typeof permissions)[number];
 

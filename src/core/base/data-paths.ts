@@ -123,6 +123,7 @@ const layout: Record<Directory, readonly Row[]> = {
     ["second-cluster", "identity"],
     ["scope", "identity"],
     ["lost-entries", "identity"],
+    ["pledge", "identity"],
     [/^[a-z-]+\.(?:conflict|standby)$/, "identity"],
   ],
   lock: [["held", "lock"]],

@@ -128,7 +128,7 @@ function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Para
   return error === null ? done(inDatabase(parameters.value, name, false)) : failed(error);
 }
 
-const prefixes = /^\/(?:db\/(?:execute|query|request|backup|load|sql)|remove|status|nodes|readyz)/;
+const prefixes = /^\/(?:db\/(?:execute|query|request|backup|load|sql)|remove|promote|demote|status|nodes|readyz)/;
 /** libSQL clients append their paths to the path of their base URL. That prefix is ignored unless it names a database. */
 const hrana = /^\/.+(\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor)))$/;
 /** libSQL clients first probe which protocol versions the server supports. */

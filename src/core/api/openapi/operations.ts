@@ -71,6 +71,9 @@ const writeCount = jsonOf(object({ count: integer }));
 const ofOutbox = (...takes: readonly ParameterKey[]): Details => ({ takes, also: { 404: text, 501: text } });
 
 const toLeader = ["timeout", "redirect"] as const;
+const clusterErrors = { ...jsonOf(object({ error: string })), ...text };
+const ofMember: Details = { takes: toLeader, body: json("NodeId", { id: "n3" }), errors: clusterErrors };
+const ofKnownMember: Details = { ...ofMember, also: { 404: clusterErrors } };
 const reading = ["level", "freshness", "freshness_strict", "linearizable_timeout", ...toLeader, "pretty"] as const;
 const values = ["associative", "blob_array", "exact", "rows_max", "value_max"] as const;
 const running = ["db", "transaction", "tx", "seq", "db_timeout", "strict", ...values, "raft_index", "timings"] as const;
@@ -292,13 +295,20 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       "Reset the statement statistics",
       jsonOf(object({ nodes: listOf(ref("AskedNode")) })),
     ),
-    "GET /leader": op("getLeader", "Get the leader", json("Node"), taking(...probing, "pretty")),
+    "GET /leader": op("getLeader", "Get the leader", json("Node"), {
+      takes: [...probing, "pretty"],
+      errors: clusterErrors,
+    }),
     "POST /leader": op("stepDown", "Hand the leadership over, to any voter or to the one in the body", empty, {
       takes: ["wait", ...toLeader],
       body: jsonOf(object({}, { id: string }), { id: "n2" }),
       isBodyOptional: true,
+      errors: clusterErrors,
+      also: { 404: clusterErrors },
     }),
-    "DELETE /remove": op("removeNode", "Remove a node", empty, { takes: toLeader, body: json("NodeId", { id: "n3" }) }),
+    "DELETE /remove": op("removeNode", "Remove a node", empty, ofMember),
+    "POST /promote": op("promoteNode", "Make a read replica a voter, once it has caught up", empty, ofKnownMember),
+    "POST /demote": op("demoteNode", "Make a voter a read replica", empty, ofKnownMember),
   },
   node: {
     "GET /status": op("getStatus", "Get a report on this node", json("Status"), taking("key", "pretty")),

@@ -2,12 +2,14 @@
 
 import { done, failed, type Outcome, protocolTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
+import type { ActionReply, ForwardCall, Refusal, RoleChange } from "../../service/mod.ts";
 import {
+  type ApiContext,
   type ApiHandler,
   type BodyMemoryLimit,
   codeHeader,
   compareByBytes,
-  failureResponse,
+  contentTypes,
   jsonResponse,
   nodeStruct,
   parseJson,
@@ -50,13 +52,32 @@ export const cluster: ApiHandler = async (c) => {
   return c.body(JSON.stringify(reply.report, null, parameters.pretty ? 4 : 0));
 };
 
+type NotOpen = Parameters<typeof refuse>[2];
+
 const bodyBytesMax = 65_536;
+
+/** Like `refuse`, with the message in a JSON object. */
+function refuseInJson(c: ApiContext, refusal: Refusal, notOpen?: NotOpen): Response {
+  const isUnknownNode = refusal.type === "text" && refusal.message === protocolTexts.noSuchNode;
+  const named = isUnknownNode ? ({ ...refusal, status: 404, code: "NO_SUCH_NODE" } as const) : refusal;
+  const response = refusalResponse(named, c.var, notOpen);
+  if (typeof response.body !== "string") return send(c, response);
+  const headers = { ...response.headers, "Content-Type": contentTypes.json };
+  const body = writeJson({ error: response.body.trimEnd() }, c.var.parameters.pretty);
+  return send(c, { ...response, headers, body });
+}
+
+function respondTo(c: ApiContext, reply: ActionReply, notOpen?: NotOpen): Response {
+  if (reply.type !== "done") return refuseInJson(c, reply, notOpen);
+  c.header("Content-Type", undefined);
+  return c.body(null, 200, servedBy(reply.servedBy));
+}
 
 /** `GET /leader`: the current leader. */
 export const leader: ApiHandler = async (c) => {
   const { timeoutMs, retries, pretty } = c.var.parameters;
   const reply = await c.var.service.leader({ timeoutMs, retries });
-  if (reply.type !== "leader") return refuse(c, reply, { status: 503, message: protocolTexts.noLeader });
+  if (reply.type !== "leader") return refuseInJson(c, reply, { status: 503, message: protocolTexts.noLeader });
   return c.body(writeJson(nodeStruct(reply.node), pretty));
 };
 
@@ -66,22 +87,14 @@ export const stepDown: ApiHandler = async (c) => {
   const target = await targetNode(c.req.raw, bodyMemory);
   if (!target.ok) return send(c, textError(400, `invalid JSON: ${target.error}`));
   const { timeoutMs, redirect, wait } = parameters;
-  const reply = await service.stepdown({ target: target.value, wait, timeoutMs, redirect }, caller);
-  if (reply.type === "done") {
-    c.header("Content-Type", undefined);
-    return c.body(null, 200, servedBy(reply.servedBy));
-  }
-  if (reply.type === "text" && reply.status === 500)
-    return send(c, failureResponse({ ...reply, message: `stepdown: ${reply.message}` }));
-  return refuse(c, reply, { status: 503, message: "stepdown: store not open" });
+  return respondTo(c, await service.stepdown({ target: target.value, wait, timeoutMs, redirect }, caller));
 };
 
-/** Reads the `id` of the next leader from a JSON body. Null means any node. */
+/** Reads the `id` of the next leader from a JSON body of any content type. Null means any node. */
 async function targetNode(request: HttpRequest, bodyMemory: BodyMemoryLimit): Promise<Outcome<string | null>> {
-  if (request.headers.get("content-type") !== "application/json") return done(null);
-  if (!(Number(request.headers.get("content-length") ?? "0") > 0)) return done(null);
   const body = await readBody(request, bodyBytesMax, bodyMemory);
   if (!body.ok) return failed(body.error === "too-large" ? `larger than ${bodyBytesMax} bytes` : "unexpected EOF");
+  if (new TextDecoder().decode(body.value).trim() === "") return done(null);
   const parsed = parseJson(body.value);
   if (!parsed.ok) return parsed;
   const value = parsed.value;
@@ -92,18 +105,24 @@ async function targetNode(request: HttpRequest, bodyMemory: BodyMemoryLimit): Pr
   return done(id === "" ? null : id);
 }
 
+/** Returns the handler of a route that changes the member whose ID is in the body. */
+const onMember =
+  (act: (c: ApiContext, call: ForwardCall & { readonly id: string }) => Promise<ActionReply>): ApiHandler =>
+  async (c) => {
+    const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
+    const id = body.ok ? soleId(parseJson(body.value)) : null;
+    if (id === null) return c.body(null, 400, codeHeader("INVALID_REQUEST"));
+    c.set("details", { node: id });
+    const { timeoutMs, redirect } = c.var.parameters;
+    return respondTo(c, await act(c, { id, timeoutMs, redirect }), { status: 500, message: protocolTexts.notOpen });
+  };
+
 /** `/remove`: removes a node from the cluster. */
-export const remove: ApiHandler = async (c) => {
-  const { service, parameters, bodyMemory, caller } = c.var;
-  const body = await readBody(c.req.raw, bodyBytesMax, bodyMemory);
-  const id = body.ok ? soleId(parseJson(body.value)) : null;
-  if (id === null) return c.body(null, 400, codeHeader("INVALID_REQUEST"));
-  c.set("details", { node: id });
-  const { timeoutMs, redirect } = parameters;
-  const reply = await service.remove({ id, timeoutMs, redirect }, caller);
-  if (reply.type === "done") return c.body(null, 200, servedBy(reply.servedBy));
-  return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
-};
+export const remove: ApiHandler = onMember((c, call) => c.var.service.remove(call, c.var.caller));
+
+/** `/promote` and `/demote`: make a read replica a voter, and a voter a read replica. */
+export const changeRole = (change: RoleChange): ApiHandler =>
+  onMember((c, call) => c.var.service.changeRole({ ...call, change }, c.var.caller));
 
 /** Returns the ID of `{"id":"n1"}`, and null for everything else. An ID of `null` is empty. */
 function soleId(parsed: Outcome<unknown>): string | null {

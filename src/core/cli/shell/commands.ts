@@ -1,4 +1,5 @@
 import { nearest } from "../../base/mod.ts";
+import { errorTextOf } from "../../client/protocol/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
 import { type Command, confirm, dumpArguments, jsonBody, needed, unquoted, userSchema } from "./command.ts";
 import { isLooseDump } from "./dump-statements.ts";
@@ -27,8 +28,17 @@ const switchOf = (name: (typeof switches)[number], sentence: string): Command =>
 
 function errorOf({ status, line, text }: ApiResponse, colon: string): CommandError {
   if (status === 401) return new CommandError("unauthorized");
-  return new CommandError(`server responded with${colon} ${line}${text === "" ? "" : `: ${text.trim()}`}`);
+  return new CommandError(`server responded with${colon} ${line}${text === "" ? "" : `: ${errorTextOf(text).trim()}`}`);
 }
+
+/** Returns a command that sends the ID of a node to a route. */
+const nodeCommand = (method: "POST" | "DELETE", path: string, sentence: string): Command => ({
+  argument: "ID",
+  sentence,
+  async run(session, id) {
+    await askFor(session, { method, path, ...jsonBody({ id: needed(id, "the ID of a node") }) }, ":");
+  },
+});
 
 /** Sends a request whose only good answers are 200 and 204. */
 async function askFor(session: Session, request: ApiRequest, colon = ""): Promise<ApiResponse> {
@@ -178,6 +188,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
       else throw new CommandError(`invalid consistency '${argument}'. Use 'none', 'weak', 'linearizable', or 'strong'`);
     },
   },
+  demote: nodeCommand("POST", "demote", "Make a voter a read replica"),
   dump: {
     argument: "FILE [TABLE,…]",
     sentence: "Write the database, or some tables, as SQL text into a file",
@@ -250,6 +261,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     sentence: "Send results to a file",
     run: (session, file) => session.redirect(file === "" || file === "stdout" ? null : unquoted(file)),
   },
+  promote: nodeCommand("POST", "promote", "Make a read replica a voter"),
   quit: { sentence: "Leave", run: () => undefined },
   read: {
     argument: "FILE",
@@ -271,14 +283,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
       session.say(`snapshots reaped: ${number("snapshots_reaped")}, WALs checkpointed: ${number("wals_checkpointed")}`);
     },
   },
-  remove: {
-    argument: "ID",
-    sentence: "Remove a node from the cluster",
-    async run(session, id) {
-      const body = jsonBody({ id: needed(id, "the ID of a node") });
-      await askFor(session, { method: "DELETE", path: "remove", ...body }, ":");
-    },
-  },
+  remove: nodeCommand("DELETE", "remove", "Remove a node from the cluster"),
   restore: {
     argument: "FILE",
     sentence: "Load a SQLite file or SQL text into the cluster",

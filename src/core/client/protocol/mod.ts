@@ -35,6 +35,7 @@ export { backoffMs, isHarmlessPragma, nextNode, retryMs, withDatabase } from "./
 export {
   attemptOfResponse,
   type Channel,
+  errorTextOf,
   explainedText,
   type NodeResponse,
   sendIdempotent,

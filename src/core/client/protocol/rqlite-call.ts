@@ -79,6 +79,12 @@ export function attemptOfResponse<R extends NodeResponse>(response: R): Attempt<
   return attemptOf(status === 200 ? 500 : status, text, true, code === null ? null : { code, message });
 }
 
+/** Returns the message of an error response, which is plain text or, from the routes that change the cluster, a JSON object. */
+export function errorTextOf(body: string): string {
+  const quoted = /^\{"error":("(?:[^"\\]|\\.)*")\}$/.exec(body)?.[1];
+  return quoted === undefined ? body : JSON.parse(quoted);
+}
+
 /** Returns the text of the response to a change that is sent only once. A gateway's error gets the warning that the change may have been made. */
 export function explainedText(response: NodeResponse): string {
   const { status, text } = response;

@@ -39,7 +39,14 @@ import { HistoryCheck } from "./history-check.ts";
 import { type LostEntries, readLostEntries } from "./lost-entries.ts";
 import { leaveMark } from "./marks.ts";
 import { notOpen, Replacement } from "./replacement.ts";
-import { isRecordedReplica, markDamaged, mayVote, ReplicaRecord, unlessFileError } from "./replica-record.ts";
+import {
+  isRecordedReplica,
+  markDamaged,
+  mayVote,
+  type Pledge,
+  ReplicaRecord,
+  unlessFileError,
+} from "./replica-record.ts";
 import { hasSurvivorCopy, saveDatabase } from "./saved-copies.ts";
 
 export interface CopyKeeperOptions {
@@ -182,6 +189,17 @@ export class CopyKeeper {
     this.#record?.update();
   }
 
+  /** Makes the node keep its data like a voter, ahead of its promotion. Returns false while its copy is in doubt, or its disk is full. */
+  pledge(pledge: Pledge): boolean {
+    const isSound = this.#state.type === "following" && (this.#mayVote || this.#historyCheck.isConfirmed);
+    try {
+      return isSound && this.#record?.pledge(pledge) === true;
+    } catch (error) {
+      this.#options.fail(`failed to prepare this node's promotion: ${messageOf(error)}`);
+      return false;
+    }
+  }
+
   markSaved(): void {
     this.age.saved();
     this.#record?.update();
@@ -276,7 +294,7 @@ export class CopyKeeper {
   }
 
   get #mayVote(): boolean {
-    return mayVote(this.#options.config, this.#host.cluster, this.#options.identity);
+    return this.#record?.mayVote ?? mayVote(this.#options.config, this.#host.cluster, this.#options.identity);
   }
 
   get #isMember(): boolean {

@@ -47,6 +47,11 @@ export class HistoryCheck {
     this.#log = log;
   }
 
+  /** Whether the node is known to have the same pages as its leader. */
+  get isConfirmed(): boolean {
+    return this.#unconfirmed !== this.#host.store.history.shape.checksum;
+  }
+
   /** Called for each message, before the node receives it. */
   heard(message: Message): void {
     const { node, cluster, store } = this.#host;

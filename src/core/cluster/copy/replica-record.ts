@@ -4,6 +4,9 @@
  * A running node knows that from its flags and its log (`mayVote`). But a damaged log can't tell, and flags can be wrong. So a healthy
  * node keeps a *replica record* for as long as both agree that it doesn't vote, and only a directory with that record is ever emptied
  * because of damage.
+ *
+ * A replica that is about to be promoted exchanges its record for a *pledge*, which counts like a voter's flags. The pledge ends when the
+ * committed log has moved past the term or the configuration for which it was given, and lists no vote for the node.
  */
 import { dataPaths, isJsonObject, parseJson } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
@@ -24,6 +27,21 @@ interface StoredRecord {
 }
 
 const recordOf = (dir: string): string => `${dir}/raft/replica.json`;
+const pledgeOf = (dir: string): string => `${dir}/raft/pledge`;
+
+/** The state of the cluster in which a leader may promote this node. */
+export interface Pledge {
+  readonly term: number;
+  readonly configurationIndex: number;
+}
+
+/** A damaged pledge never ends by itself, which is the safe side. */
+function readPledge(files: Files, dir: string): Pledge | null {
+  const text = readLenientText(files, pledgeOf(dir));
+  if (text === null) return null;
+  const [, term = Infinity, configurationIndex = Infinity] = /^(\d{1,15}) (\d{1,15})$/.exec(text) ?? [];
+  return { term: Number(term), configurationIndex: Number(configurationIndex) };
+}
 
 export const mayVote = (config: Config, cluster: ClusterState, identity: Identity): boolean =>
   config.voter || isVoter(cluster.configuration, identity.ownerId);
@@ -61,7 +79,7 @@ export function markDamaged(files: Files, config: Config): boolean {
 }
 
 interface RecordedNode {
-  readonly node: Pick<ClusterNode, "commitIndex" | "lastIndex">;
+  readonly node: Pick<ClusterNode, "commitIndex" | "commitTerm" | "lastIndex">;
   readonly cluster: ClusterState;
   readonly clusterId: string | null;
 }
@@ -80,6 +98,7 @@ export class ReplicaRecord {
   readonly #identity: Identity;
   readonly #identityText: string | null;
   #text: string | null;
+  #pledge: Pledge | null;
 
   constructor(host: RecordedNode, files: Files, config: Config, identity: Identity) {
     const { dataDir } = config;
@@ -89,9 +108,10 @@ export class ReplicaRecord {
     this.#identity = identity;
     this.#identityText = config.voter ? null : readLenientText(files, identityPath(dataDir));
     this.#text = readLenientText(files, recordOf(dataDir));
+    this.#pledge = readPledge(files, dataDir);
     this.clusterId = readRecord(files, dataDir).clusterId;
     const isAside = files.exists(markPaths.setAside(dataDir));
-    this.hadCopy = !this.#mayVote && (this.clusterId !== null || isAside);
+    this.hadCopy = !this.mayVote && (this.clusterId !== null || isAside);
     this.isCopyLost = this.hadCopy && host.node.lastIndex === 0 && host.cluster.configuration.members.length === 0;
     if (isAside && host.node.commitIndex > 0) {
       removeDamagedData(files, dataDir);
@@ -104,12 +124,35 @@ export class ReplicaRecord {
     this.update();
   }
 
-  get #mayVote(): boolean {
-    return mayVote(this.#config, this.#host.cluster, this.#identity);
+  get mayVote(): boolean {
+    return this.#pledge !== null || mayVote(this.#config, this.#host.cluster, this.#identity);
+  }
+
+  /** Returns whether the pledge has replaced the record on the disk. A full disk can prevent that. */
+  pledge(pledge: Pledge): boolean {
+    const text = `${pledge.term} ${pledge.configurationIndex}`;
+    const save = (): boolean => {
+      replaceText(this.#files, pledgeOf(this.#config.dataDir), text, "synced");
+      this.#pledge = pledge;
+      this.update();
+      return this.#text === null;
+    };
+    return unlessDiskFull(save, () => false);
+  }
+
+  #endSpentPledge(): void {
+    const { node, cluster } = this.#host;
+    const pledge = this.#pledge;
+    if (pledge === null || cluster.configurationIndex > node.commitIndex) return;
+    if (isVoter(cluster.configuration, this.#identity.ownerId)) return;
+    if (node.commitTerm <= pledge.term && cluster.configurationIndex <= pledge.configurationIndex) return;
+    this.#files.remove(pledgeOf(this.#config.dataDir));
+    this.#pledge = null;
   }
 
   /** Call it when the members have changed, and when a commit mark is saved. It writes only if the record changes. */
   update(): void {
+    this.#endSpentPledge();
     const text = this.#wantedText();
     if (text === this.#text) return;
     const { dataDir } = this.#config;
@@ -125,7 +168,7 @@ export class ReplicaRecord {
 
   #wantedText(): string | null {
     const { node, cluster, clusterId } = this.#host;
-    if (this.#mayVote) return null;
+    if (this.mayVote) return null;
     // A log that doesn't list this node may be that of a voter which is being added or removed.
     const isUnlisted = !cluster.isGuest && cluster.own === null && node.lastIndex > 0;
     // A voter whose demotion is not committed may get its vote back.

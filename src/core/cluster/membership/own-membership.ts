@@ -28,7 +28,14 @@ export class OwnMembership {
     const recorded = this.#keepRecorded();
     if (this.#isAlone) await Promise.race([recorded, this.#joining.pause(recordPauseMs)]);
     this.#watchRemoval();
-    if (!this.#joining.config.voter) this.#dialMembers();
+    const { cluster } = this.#joining.node;
+    const isReplica = (): boolean => !this.#joining.config.voter || cluster.own?.voter === false;
+    if (isReplica()) return void this.#dialMembers();
+    const unwatch = cluster.watch(() => {
+      if (!isReplica()) return;
+      unwatch();
+      this.#dialMembers();
+    });
   }
 
   /** Logs the remedy if the other members can't find this node, because it has moved without `-join`. */
@@ -53,12 +60,12 @@ export class OwnMembership {
     }
   }
 
-  /** Warns if the flags ask for a voter and the node is a read replica, or vice versa. Joining again never changes that. */
+  /** Logs if the flags ask for a voter and the node is a read replica, or vice versa. Joining again never changes that. */
   #logSuffrage(): void {
     const { member } = this.#joining;
     if (member === null || member.voter === this.#joining.config.voter) return;
-    const [is, wanted] = member.voter ? ["a voter", "a read replica"] : ["a read replica", "a voter"];
-    this.#joining.log(`this node is ${is}: to make it ${wanted}, remove it and let it join again`);
+    const [is, route] = member.voter ? ["a voter", "/demote"] : ["a read replica", "/promote"];
+    this.#joining.log(`this node is ${is}, whatever its flags say: POST ${route} changes that`);
   }
 
   /** Detects that the node was removed while it was stopped or partitioned. It then has no leader, and has to ask the other members. */

@@ -334,7 +334,7 @@ interface PeerStatus {
   /** Unacknowledged AppendEntries with entries, and their size. */
   readonly windowMessages: number;
   readonly windowBytes: number;
-  /** Ticks since the follower's last response, or since a quiet replica's next one was due. */
+  /** Ticks since the follower's last response. */
   readonly silentTicks: number;
   /** True if it has not responded for an election timeout. */
   readonly isSilent: boolean;

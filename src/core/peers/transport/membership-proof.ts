@@ -21,6 +21,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "clock",
   "guests",
   "queued",
+  "prepare-vote",
 ]);
 
 export const isForMembers = (name: CallName): boolean => forMembers.has(name);

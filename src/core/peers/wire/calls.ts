@@ -183,6 +183,15 @@ export interface CallArguments {
   /** The body is the database file. */
   readonly load: { readonly database?: string };
   readonly remove: { readonly id: string };
+  /** Nodes of 0.8.0 know neither this call nor the next two. */
+  readonly promote: CallArguments["remove"];
+  readonly demote: CallArguments["remove"];
+  /** Asks a read replica for its pledge (`RoleChanges`). `leaderFlags` are flags that it must have too. */
+  readonly "prepare-vote": {
+    readonly term: Term;
+    readonly configurationIndex: LogIndex;
+    readonly leaderFlags: readonly string[];
+  };
   readonly stepdown: { readonly target: string | null; readonly wait: boolean };
   readonly join: Member;
   readonly notify: {
@@ -246,6 +255,10 @@ export interface CallValues {
   readonly dump: Nothing;
   readonly load: Nothing;
   readonly remove: Nothing;
+  readonly promote: Nothing;
+  readonly demote: Nothing;
+  /** Null if the replica is not ready yet. */
+  readonly "prepare-vote": { readonly pledgedBy: string | null };
   readonly stepdown: Nothing;
   readonly join: Nothing;
   readonly notify: Nothing;

@@ -1,4 +1,4 @@
-import { nodeId } from "../../base/mod.ts";
+import { type NodeId, nodeId } from "../../base/mod.ts";
 import { RetryableBody, type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { CallArguments, CallName, CallValues } from "../../peers/wire/mod.ts";
 import type {
@@ -11,6 +11,8 @@ import type {
   LoadFileReply,
   Refusal,
   RemoveCall,
+  RoleCall,
+  RoleChange,
   StepdownCall,
 } from "../../service/mod.ts";
 import { type Failure, failureOfText, refusal, textReply, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
@@ -22,6 +24,7 @@ import {
   stepdownError,
   type UploadOutcome,
   unsoundReply,
+  type WaitLimit,
 } from "../local/mod.ts";
 import { type ForwardingHost, fullReply, type LeaderCall, type LeaderClient, localAttempt } from "./leader-client.ts";
 import {
@@ -48,6 +51,11 @@ const counters: { readonly [Name in CallName]?: keyof ForwardingHost["metrics"][
 };
 
 const nameOf = ({ database }: LoadCall) => (database === undefined ? {} : { database });
+
+/** Changes a member's role if this node leads. */
+interface LocalRoles {
+  change(change: RoleChange, id: NodeId, limit: WaitLimit): Promise<ChangeResult>;
+}
 
 /** Runs backups, loads and changes of the cluster on the leader, which may be this node. */
 export class Forwarder {
@@ -92,10 +100,18 @@ export class Forwarder {
 
   remove(call: RemoveCall, { authorization }: Caller): Promise<ActionReply> {
     const deadlineMs = this.#host.nowMs() + call.timeoutMs;
-    const there = this.#there({ name: "remove", args: { id: call.id }, authorization }, actionMapping("remove node"));
+    const there = this.#there({ name: "remove", args: { id: call.id }, authorization }, actionMapping);
     const here = async (signal: StopSignal) =>
       this.#changeAttempt(await this.#local.cluster.remove(nodeId(call.id), { deadlineMs, signal }));
     return this.#run({ here, there }, call.timeoutMs, null, operationReply);
+  }
+
+  changeRole({ change, id, timeoutMs }: RoleCall, { authorization }: Caller, roles: LocalRoles): Promise<ActionReply> {
+    const deadlineMs = this.#host.nowMs() + timeoutMs;
+    const there = this.#there({ name: change, args: { id }, authorization }, actionMapping);
+    const here = async (signal: StopSignal) =>
+      this.#changeAttempt(await roles.change(change, nodeId(id), { deadlineMs, signal }));
+    return this.#run({ here, there }, timeoutMs, null, operationReply);
   }
 
   async stepdown(call: StepdownCall, { authorization }: Caller): Promise<ActionReply> {
@@ -104,7 +120,7 @@ export class Forwarder {
     // Normally the leader validates the target, since it knows the members best. Without a leader, report what this node can tell.
     const fault = cluster.leader === null ? stepdownError(cluster, target) : null;
     if (fault !== null) return refusal("FAILED", fault);
-    const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping("stepdown"));
+    const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping);
     const here = async () => this.#changeAttempt(await this.#local.cluster.stepDown(call));
     return this.#run({ here, there }, call.timeoutMs, null, operationReply);
   }

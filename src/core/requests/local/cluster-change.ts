@@ -1,4 +1,4 @@
-import { nodeId } from "../../base/mod.ts";
+import { nodeId, protocolTexts } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { memberOf } from "../../consensus/raft/mod.ts";
 import { lossTexts, refusalReply } from "./refusal-reply.ts";
@@ -32,7 +32,7 @@ export function membersOutcome(end: ClusterOutcome): ChangeResult | "later" {
     case "leadership transfer in progress":
       return "later";
     case "no voter left":
-      return { type: "refused", reason: "need at least one voter in configuration: {[]}" };
+      return { type: "refused", reason: `${protocolTexts.noVoterLeft}: {[]}` };
     case "undecided":
       return { type: "undecided", reason: lossTexts["leadership-lost"] };
     case "shutdown":
@@ -45,7 +45,7 @@ export function membersOutcome(end: ClusterOutcome): ChangeResult | "later" {
 
 const refusalTexts: Readonly<Record<string, string>> = {
   "already leader": "cannot step down to the current Leader",
-  "unknown target": "node not found in cluster",
+  "unknown target": protocolTexts.noSuchNode,
   undecided: "leadership was given up, but no new leader is known yet",
   "no other voter": "cannot find peer",
 };
@@ -58,7 +58,7 @@ export function stepdownError(
   if (target === null) return null;
   if (target === leader) return "cannot step down to the current Leader";
   const member = memberOf(configuration, nodeId(target));
-  if (member === undefined) return "node not found in cluster";
+  if (member === undefined) return protocolTexts.noSuchNode;
   return member.voter ? null : "target is not a voter";
 }
 

@@ -30,9 +30,15 @@ const refuse = (refusal: Refusal): FakeNode =>
     leader: async () => refusal,
     stepdown: async () => refusal,
     remove: async () => refusal,
+    changeRole: async () => refusal,
     snapshot: async () => refusal,
     reap: async () => refusal,
   });
+
+async function expectError(response: Response, status: number, error: string): Promise<void> {
+  const found = [response.status, response.headers.get("content-type"), await response.text()];
+  expect(found).toEqual([status, json, JSON.stringify({ error })]);
+}
 
 async function expectText(response: Response, status: number, body: string): Promise<void> {
   expect(response.status).toBe(status);
@@ -100,9 +106,9 @@ describe("/leader", () => {
   });
   test("GET /leader returns 503 when there is no leader", async () => {
     const node = refuse({ type: "no-leader" });
-    await expectText(await node.get("/leader"), 503, "leader not found\n");
+    await expectError(await node.get("/leader"), 503, "leader not found");
     expect(node.metrics.http.leader_not_found).toBe(1);
-    await expectText(await refuse({ type: "not-open" }).get("/leader"), 503, "leader not found\n");
+    await expectError(await refuse({ type: "not-open" }).get("/leader"), 503, "leader not found");
   });
 
   const typed = { "Content-Type": "application/json" };
@@ -113,13 +119,9 @@ describe("/leader", () => {
     ["an empty target ID", '{"id":""}', typed, null],
     ["the body null", "null", typed, null],
     ["unknown JSON members", '{"x":1,"id":"n2"}', typed, "n2"],
-    [
-      "a JSON body that is ignored for its Content-Type",
-      '{"id":"n2"}',
-      { "Content-Type": "application/json; charset=utf-8" },
-      null,
-    ],
-    ["a plain-text body", "junk", { "Content-Type": "text/plain" }, null],
+    ["a charset", '{"id":"n2"}', { "Content-Type": json }, "n2"],
+    ["curl's content type", '{"id":"n2"}', { "Content-Type": "application/x-www-form-urlencoded" }, "n2"],
+    ["only white space", " \n", typed, null],
   ])("POST /leader with %s makes the leader step down", async (_name, body, headers, target) => {
     const node = new FakeNode();
     const response = await node.post("/leader?wait&redirect&timeout=1s", body, {
@@ -142,23 +144,23 @@ describe("/leader", () => {
       expect(node.calls).toEqual([]);
     },
   );
-  test("POST /leader ignores a body without Content-Length, and steps down without a target", async () => {
+  test("POST /leader without a body steps down without a target", async () => {
     const node = new FakeNode();
     expect((await node.post("/leader", "", typed)).status).toBe(200);
     expect(node.asked).toMatchObject({ target: null, wait: false });
   });
   test("POST /leader returns 500, 503 or 401 with the reason when the stepdown fails", async () => {
     const unknown: Refusal = { type: "text", status: 500, code: "FAILED", message: "cannot find peer" };
-    await expectText(await refuse(unknown).post("/leader"), 500, "stepdown: cannot find peer\n");
-    await expectText(await refuse({ type: "not-open" }).post("/leader"), 503, "stepdown: store not open\n");
-    await expectText(await refuse({ type: "no-leader" }).post("/leader"), 503, "leader not found\n");
+    await expectError(await refuse(unknown).post("/leader", ""), 500, "cannot find peer");
+    await expectError(await refuse({ type: "not-open" }).post("/leader", ""), 503, "store not open");
+    await expectError(await refuse({ type: "no-leader" }).post("/leader", ""), 503, "leader not found");
     const denied: Refusal = {
       type: "text",
       status: 401,
       code: "UNAUTHORIZED",
       message: "remote stepdown not authorized",
     };
-    await expectText(await refuse(denied).post("/leader"), 401, "remote stepdown not authorized\n");
+    await expectError(await refuse(denied).post("/leader", ""), 401, "remote stepdown not authorized");
   });
 });
 
@@ -205,6 +207,18 @@ describe("/readyz", () => {
   });
 });
 
+test.each(["promote", "demote"])(
+  "POST /%s names its node, and answers 404 for one that is no member",
+  async (change) => {
+    const node = new FakeNode();
+    expect((await node.post(`/${change}?timeout=1s`, '{"id":"n2"}')).status).toBe(200);
+    expect(node.asked).toEqual({ change, id: "n2", timeoutMs: 1000, redirect: false });
+    expect((await node.post(`/${change}`, '{"id":"n2","x":1}')).status).toBe(400);
+    const unknown = refuse({ type: "text", status: 500, code: "FAILED", message: "node not found in cluster" });
+    await expectError(await unknown.post(`/${change}`, '{"id":"n9"}'), 404, "node not found in cluster");
+  },
+);
+
 describe("/remove", () => {
   const remove = (node: FakeNode, body: string): Promise<Response> =>
     node.send("DELETE", "/remove?retries=1", { body });
@@ -236,15 +250,15 @@ describe("/remove", () => {
   });
   test("DELETE /remove maps service failures to 500 or 503, and a redirect to 301", async () => {
     const body = '{"id":"n2"}';
-    await expectText(await remove(refuse({ type: "not-open" }), body), 500, "store not open\n");
-    await expectText(await remove(refuse({ type: "no-leader" }), body), 503, "leader not found\n");
+    await expectError(await remove(refuse({ type: "not-open" }), body), 500, "store not open");
+    await expectError(await remove(refuse({ type: "no-leader" }), body), 503, "leader not found");
     const last: Refusal = {
       type: "text",
       status: 500,
       code: "FAILED",
       message: "need at least one voter in configuration: {[]}",
     };
-    await expectText(await remove(refuse(last), body), 500, `${last.message}\n`);
+    await expectError(await remove(refuse(last), body), 500, last.message);
     const redirect = await remove(refuse({ type: "redirect", leaderUrl: "https://l:1" }), body);
     expect([redirect.status, redirect.headers.get("location")]).toEqual([301, "https://l:1/remove?retries=1"]);
   });

@@ -71,6 +71,7 @@ export class FakeNode {
       loadFile: async () => ({ type: "done", servedBy: "here:4001", warning: null }),
       boot: async () => ({ type: "done", warning: null }),
       remove: async () => ({ type: "done", servedBy: "here:4001" }),
+      changeRole: async () => ({ type: "done", servedBy: "here:4001" }),
       stepdown: async () => ({ type: "done", servedBy: "here:4001" }),
       snapshot: async () => ({ type: "taken" }),
       reap: async () => ({ type: "reaped", snapshots: 3, wals: 2 }),

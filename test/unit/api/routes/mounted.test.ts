@@ -92,7 +92,7 @@ describe.each(Object.entries(ways))("the API mounted in a Hono app, called %s", 
         const isFile = path.startsWith("/boot");
         const sent =
           method === "POST"
-            ? { body: isFile ? file : "[]", headers: path.startsWith("/db/") ? asJson : {} }
+            ? { body: isFile ? file : path === "/leader" ? "{}" : "[]", headers: path.startsWith("/db/") ? asJson : {} }
             : method === "DELETE"
               ? { body: '{"id":"n2"}' }
               : {};

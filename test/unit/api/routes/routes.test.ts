@@ -37,6 +37,8 @@ const rows: readonly Row[] = [
   { path: "/reap", methods: ["POST"], permissions: ["snapshot"], earlyType: null, counter: "user_reaps" },
   { path: "/remove", methods: ["DELETE"], permissions: ["remove"], earlyType: null },
   { path: "/removeit", methods: ["DELETE"], permissions: ["remove"], earlyType: null },
+  { path: "/promote", methods: ["POST"], permissions: ["promote"], earlyType: null },
+  { path: "/demote", methods: ["POST"], permissions: ["demote"], earlyType: null },
   { path: "/status", methods: ["GET", "HEAD"], permissions: ["status"], earlyType: json, counter: "num_status" },
   { path: "/statusXYZ", methods: ["GET", "HEAD"], permissions: ["status"], earlyType: json, counter: "num_status" },
   { path: "/nodes", methods: ["GET"], permissions: ["status"], earlyType: json },
@@ -78,7 +80,11 @@ const nowhere = [
 /** Sends a request with a body that the route accepts. */
 function send(node: FakeNode, method: string, path: string, permissions: readonly string[]): Promise<Response> {
   const isFile = path.startsWith("/boot") || path.startsWith("/db/load");
-  const body = isFile ? `SQLite format 3\0${"x".repeat(100)}` : path.startsWith("/remove") ? '{"id":"n1"}' : "[]";
+  const body = isFile
+    ? `SQLite format 3\0${"x".repeat(100)}`
+    : /^\/(?:remove|promote|demote|leader)/.test(path)
+      ? '{"id":"n1"}'
+      : "[]";
   return node.send(method, path, {
     headers: { Authorization: permissions.join(" ") },
     ...(method === "GET" || method === "HEAD" ? {} : { body }),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createHasher, logIndex, Prng } from "../../../../src/core/base/mod.ts";
+import { createHasher, logIndex, Prng, term } from "../../../../src/core/base/mod.ts";
 import { markDamaged, ReplicaRecord } from "../../../../src/core/cluster/copy/replica-record.ts";
 import { planStart, prepareCopy } from "../../../../src/core/cluster/copy/startup.ts";
 import { setAside } from "../../../../src/core/cluster/membership/mod.ts";
@@ -26,7 +26,7 @@ function replicaDisk(commitIndex = 5): FaultyFiles {
   const { id } = identity.value;
   const cluster = new ClusterState(id, { members: [{ id, address: "till:1", voter: false }] });
   cluster.configurationIndex = logIndex(5);
-  const node = { commitIndex: logIndex(commitIndex), lastIndex: logIndex(5) };
+  const node = { commitIndex: logIndex(commitIndex), commitTerm: term(1), lastIndex: logIndex(5) };
   new ReplicaRecord({ node, cluster, clusterId: "c" }, files, config, identity.value);
   replaceText(files, "/data/db.sqlite", "pages", "synced");
   return files;

@@ -151,6 +151,9 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   identity: { name: "acme" },
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
+  promote: { id: "n2" },
+  demote: { id: "n3" },
+  "prepare-vote": { term: term(3), configurationIndex: logIndex(7), leaderFlags: ["-replicate"] },
   stepdown: { target: null, wait: true },
   join: { id: nodeId("n"), address: "h:1", voter: false, dataDirId: "f" },
   notify: { id: nodeId("n"), address: "h:1", nonce: "x", clusterId: null },
@@ -227,6 +230,9 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   load: [{}],
   remove: [{}],
   stepdown: [{}],
+  promote: [{}],
+  demote: [{}],
+  "prepare-vote": [{ pledgedBy: null }, { pledgedBy: "n2" }],
   join: [{}],
   notify: [{}],
   "snapshot-receipts": [{ forgottenSeq: 0 }, { forgottenSeq: 2 ** 52 }],
@@ -294,7 +300,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(38);
+  expect(names.length).toBe(41);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

@@ -51,7 +51,7 @@ describe("forwarded calls whose response is lost", () => {
         type: "done",
         value: { type: "error", message, code: "OUTCOME_UNKNOWN" },
       });
-    expect(attemptOf(result, actionMapping("remove node"), leader)).toEqual({
+    expect(attemptOf(result, actionMapping, leader)).toEqual({
       type: "done",
       value: { type: "text", status: 500, code: "OUTCOME_UNKNOWN", message },
     });

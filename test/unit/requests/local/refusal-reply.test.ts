@@ -12,6 +12,6 @@ test.each([
   (reason, code) => {
     const reply = refusalReply(reason);
     expect(reply).toMatchObject({ status: 500, code });
-    expect(actionMapping("stepdown").refused(failureOfText(reply.message))).toEqual(reply);
+    expect(actionMapping.refused(failureOfText(reply.message))).toEqual(reply);
   },
 );
