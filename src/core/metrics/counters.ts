@@ -115,6 +115,7 @@ export const counterNames = {
     "sql_analyze",
     "tls_cert_fetched",
     "ui",
+    "user_optimizes",
     "user_reaps",
     "user_snapshots",
   ],

@@ -27,18 +27,19 @@ describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
 
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
     const long = `INSERT INTO t VALUES('${"x".repeat(5000)}')`;
-    expect(await post(url, "/db/execute", [long])).toBe('{"results":[{"error":"string or blob too big"}]}');
+    expect(await post(url, "/db/execute?errors=v1", [long])).toBe('{"results":[{"error":"string or blob too big"}]}');
     const short = `INSERT INTO t VALUES('${"x".repeat(3000)}');`;
     expect(await post(url, "/db/execute", short.repeat(3))).toContain('"rows_affected":1');
     const rows =
       "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) SELECT hex(zeroblob(500)) FROM c";
     const tooMuch = `INSERT INTO t ${rows} RETURNING a`;
-    expect(await post(url, "/db/execute", [tooMuch])).toBe('{"results":[{"error":"result too big"}]}');
+    expect(await post(url, "/db/execute?errors=v1", [tooMuch])).toBe('{"results":[{"error":"result too big"}]}');
     expect(await post(url, "/db/query", ["SELECT count(*) FROM t"])).toContain("[[3]]");
     expect((await post(url, "/db/query", [rows])).length).toBeGreaterThan(2_000_000);
 
     const greedy = "hex(zeroblob(120000000))";
-    const refused = '{"results":[{"error":"out of memory (-sql-memory-max)"}]}';
+    const refused =
+      '{"results":[{"error":"out of memory (-sql-memory-max)","error_v2":{"message":"out of memory (-sql-memory-max)","sqlite":{"code":7,"extended_code":7}}}]}';
     expect(await post(url, "/db/execute", [`INSERT INTO t VALUES(${greedy})`])).toBe(refused);
     expect(await post(url, "/db/query", [`SELECT length(${greedy})`])).toBe(refused);
     expect(await post(url, "/db/execute", ["INSERT INTO t VALUES(4)"])).toContain('"rows_affected":1');

@@ -88,7 +88,7 @@ export class PlainSqlite {
     try {
       statement = this.#db.prepare(sql);
     } catch {
-      return `{"error":${string(capi.sqlite3_errmsg(this.#pointer))}}`;
+      return this.#failure(capi.sqlite3_errmsg(this.#pointer));
     }
     const pointer = statement.pointer;
     if (pointer === undefined) throw new Error("no statement");
@@ -103,11 +103,17 @@ export class PlainSqlite {
       const changes = BigInt(capi.sqlite3_changes(this.#pointer));
       return `{${[rowid === 0n ? "" : `"last_insert_id":${rowid}`, changes === 0n ? "" : `"rows_affected":${changes}`].filter((part) => part !== "").join(",")}}`;
     } catch (error) {
-      if (error instanceof Error) return `{"error":${string(error.message)}}`;
+      if (error instanceof Error) return this.#failure(error.message);
       throw error;
     } finally {
       statement.finalize();
     }
+  }
+
+  #failure(message: string): string {
+    const code = this.#sqlite.capi.sqlite3_extended_errcode(this.#pointer);
+    const codes = `{"code":${code & 0xff},"extended_code":${code}}`;
+    return `{"error":${string(message)},"error_v2":{"message":${string(message)},"sqlite":${codes}}}`;
   }
 
   close(): void {

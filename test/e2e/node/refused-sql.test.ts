@@ -40,9 +40,7 @@ test("SQL that would access files, load extensions or corrupt the schema is reje
       expect.soft(error ?? "", `${path} ${sql}: ${JSON.stringify(answer)}`).toMatch(/\w{4,}/);
     }
     for (const sql of disallowed) {
-      expect
-        .soft(await post(server.url, path, [sql]), sql)
-        .toBe(`{"results":[],"error":"disallowed pragma: wal_checkpoint and query_only can't be used"}`);
+      expect.soft(await post(server.url, path, [sql]), sql).toBe(`{"results":[],"error":"disallowed pragma"}`);
     }
     expect(
       await post(server.url, "/db/request", ["INSERT INTO kept VALUES(2)", "SELECT count(*) > 1 FROM kept"]),

@@ -32,7 +32,9 @@ describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
     const passed = /timeout.*timeout_ms ha[sd] passed|timeout_ms had passed/;
     expect(await post(url, `/db/query?db=slow&tx=${slowTx}&seq=1`, [stuck])).toMatch(passed);
     for (const path of ["query", "request"]) expect(await post(url, `/db/${path}?db=slow`, [stuck])).toMatch(passed);
-    expect(await post(url, "/db/query?db_timeout=50ms", [stuck])).toBe(`{"results":[{"error":"query timeout"}]}`);
+    expect(await post(url, "/db/query?db_timeout=50ms", [stuck])).toBe(
+      `{"results":[{"error":"query timeout","error_v2":{"message":"query timeout"}}]}`,
+    );
     expect(await post(url, `/db/transaction/commit?db=good&tx=${goodTx}&seq=2`, [])).not.toContain("error");
 
     // The stuck writes have long bodies, which move between the threads when they are postponed.
@@ -51,7 +53,7 @@ describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
   test("endless queries and writes are interrupted at db_timeout", async () => {
     const { url } = await startNode(runtime);
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
-    const limited = "?db_timeout=300ms";
+    const limited = "?db_timeout=300ms&errors=v1";
     expect(await post(url, `/db/query${limited}`, [endless])).toBe(`{"results":[{"error":"query timeout"}]}`);
     expect(await post(url, `/db/execute${limited}`, [endlessWrite])).toBe(`{"results":[{"error":"execute timeout"}]}`);
     expect(await post(url, "/db/request", ["INSERT INTO t VALUES(1)"])).toContain(`"rows_affected":1`);

@@ -30,16 +30,25 @@ const request = (name: string, body: readonly unknown[], answer: string | RegExp
   answer,
 });
 
-const disallowed = `{"results":[],"error":"disallowed pragma: wal_checkpoint and query_only can't be used"}`;
+const disallowed = `{"results":[],"error":"disallowed pragma"}`;
 const insert = (id: number): string => `INSERT INTO foo(id, name) VALUES(${id}, 'i')`;
 const inserted = (id: number): string => `{"last_insert_id":${id},"rows_affected":1}`;
-const duplicate = `{"error":"UNIQUE constraint failed: foo.id"}`;
+/** Returns the entry of a failed statement. `code` is SQLite's extended result code, and `shown` is the text of `error`. */
+const failed = (message: string, code: number | null = 1, shown = message) => ({
+  error: shown,
+  error_v2: { message, ...(code !== null && { sqlite: { code: code & 0xff, extended_code: code } }) },
+});
+const only = (entry: object): string => JSON.stringify({ results: [entry] });
+const changeByQuery = only(
+  failed("attempt to write a readonly database", 8, "attempt to change database via query operation"),
+);
+const duplicate = JSON.stringify(failed("UNIQUE constraint failed: foo.id", 1555));
 
 export const goldenCases: readonly GoldenCase[] = [
   execute("1", ["CREATE TABLE foo (id integer not null primary key, name text)"], `{"results":[{}]}`),
   execute("2", [`INSERT INTO foo(name) VALUES("fiona")`], `{"results":[{"last_insert_id":1,"rows_affected":1}]}`),
-  execute("3", [`INSERT INTO bar(name) VALUES("fiona")`], `{"results":[{"error":"no such table: bar"}]}`),
-  execute("4", ["INSERT blah blah"], `{"results":[{"error":"near \\"blah\\": syntax error"}]}`),
+  execute("3", [`INSERT INTO bar(name) VALUES("fiona")`], only(failed("no such table: bar"))),
+  execute("4", ["INSERT blah blah"], only(failed('near "blah": syntax error'))),
   query(
     "5",
     ["SELECT * FROM foo"],
@@ -83,17 +92,9 @@ export const goldenCases: readonly GoldenCase[] = [
   query("10, the row is there", ["SELECT name FROM foo WHERE id=5"], /"values":\[\["d"\]\]/),
   query("11", ["SELECT 1; SELECT 2"], `{"results":[{"columns":["2"],"types":["integer"],"values":[[2]]}]}`),
   query("12", ["SELECT 1;;"], `{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}`),
-  query(
-    "13",
-    ["INSERT INTO foo(name) VALUES('z')"],
-    `{"results":[{"error":"attempt to change database via query operation"}]}`,
-  ),
+  query("13", ["INSERT INTO foo(name) VALUES('z')"], changeByQuery),
   // A deliberate difference: rqlite skips the INSERT without an error.
-  query(
-    "14",
-    ["INSERT INTO foo(name) VALUES('z'); SELECT 5"],
-    `{"results":[{"error":"attempt to change database via query operation"}]}`,
-  ),
+  query("14", ["INSERT INTO foo(name) VALUES('z'); SELECT 5"], changeByQuery),
   query("14, nothing inserted", ["SELECT count(*) FROM foo WHERE name='z'"], /"values":\[\[0\]\]/),
   execute(
     "15",
@@ -112,12 +113,12 @@ export const goldenCases: readonly GoldenCase[] = [
     `{"results":[{"types":{"name":"text"},"rows":[]}]}`,
     "?associative",
   ),
-  query("18", ["SELECT * FROM nosuch"], `{"results":[{"rows":[],"error":"no such table: nosuch"}]}`, "?associative"),
-  request("19", ["SELECT * FROM nosuch"], `{"results":[{"error":"no such table: nosuch"}]}`, "?associative"),
+  query("18", ["SELECT * FROM nosuch"], only({ rows: [], ...failed("no such table: nosuch") }), "?associative"),
+  request("19", ["SELECT * FROM nosuch"], only(failed("no such table: nosuch")), "?associative"),
   execute(
     "20",
     [["INSERT INTO foo(id,name) VALUES(?,?)", 30]],
-    `{"results":[{"error":"not enough args to execute query: want 2 got 1"}]}`,
+    only(failed("not enough args to execute query: want 2 got 1", null)),
   ),
   execute(
     "21",
@@ -168,27 +169,27 @@ export const goldenCases: readonly GoldenCase[] = [
     ["SELECT COUNT(*) FROM foo WHERE 0"],
     `{"results":[{"columns":["COUNT(*)"],"types":["integer"],"values":[[0]]}]}`,
   ),
-  query("extensions", ["SELECT load_extension('x')"], `{"results":[{"error":"not authorized"}]}`),
+  query("extensions", ["SELECT load_extension('x')"], only(failed("not authorized"))),
   query("33", ["SELECT count(*), sum(id) FROM foo WHERE 0"], /"types":\["integer",""\],"values":\[\[0,null\]\]/),
   query("34", "", `{"results":[]}`),
   request(
     "35",
     ["INSERT INTO foo(id) VALUES(70)", "SELECT COUNT(*) FROM foo", "SELECT * FROM bar"],
-    /^\{"results":\[\{"last_insert_id":70,"rows_affected":1\},\{"columns":\["COUNT\(\*\)"\],"types":\["integer"\],"values":\[\[\d+\]\]\},\{"error":"no such table: bar"\}\]\}$/,
+    /^\{"results":\[\{"last_insert_id":70,"rows_affected":1\},\{"columns":\["COUNT\(\*\)"\],"types":\["integer"\],"values":\[\[\d+\]\]\},\{"error":"no such table: bar","error_v2":\{"message":"no such table: bar","sqlite":\{"code":1,"extended_code":1\}\}\}\]\}$/,
   ),
   {
     name: "38, on a real store",
     path: "/db/load",
     body: "SELECT",
     status: 400,
-    answer: `{"results":[{"error":"incomplete input"}]}`,
+    answer: only(failed("incomplete input")),
   },
   { name: "39", path: "/db/query?q=", body: null, status: 400, answer: "query parameter not set\n" },
   // A deliberate difference: rqlite binds NULL.
   execute(
     "41",
     ["INSERT INTO foo(name) VALUES(?)"],
-    `{"results":[{"error":"not enough args to execute query: want 1 got 0"}]}`,
+    only(failed("not enough args to execute query: want 1 got 0", null)),
   ),
   execute("42", ["INSERT INTO foo(id) VALUES(80) RETURNING id; INSERT INTO foo(id) VALUES(81)"], `{"results":[{}]}`),
   // A deliberate difference: rqlite skips the first INSERT.

@@ -17,7 +17,8 @@ function exactly(context: RouteContext): RouteContext {
   const { parameters } = context;
   const { query } = parameters.requestOptions;
   const { qualifyColumns, rowsMax, dbTimeoutMs } = query.options;
-  const options = { ...plainOptions, ...choiceOf(query.options), exact: true, qualifyColumns, rowsMax, dbTimeoutMs };
+  const form = { exact: true, errors: "v1", qualifyColumns, rowsMax } as const;
+  const options = { ...plainOptions, ...choiceOf(query.options), ...form, dbTimeoutMs };
   return {
     ...context,
     parameters: { ...parameters, requestOptions: { ...parameters.requestOptions, query: { ...query, options } } },

@@ -10,7 +10,7 @@ export interface Envelope {
 const rowDepth = 5;
 const [quote, backslash] = [0x22, 0x5c];
 
-/** Extracts the rows of the first result from a streamed response, which must be neither pretty nor associative. */
+/** Extracts the rows of the first result from a streamed response, which must not be pretty or associative, or have `error_v2`. */
 export class ResultSplitter {
   /** The text before the first row, and all of it after the last one. */
   #envelope = "";

@@ -68,6 +68,10 @@ export const parameters = {
   qualify_columns: flag("Prefixes column names with their table."),
   rows_max: query(upTo(resultLimitMax), "Cuts each result after this number of rows."),
   value_max: query(upTo(resultLimitMax), "Cuts each TEXT and BLOB after this number of bytes."),
+  errors: query(
+    choice("v1", "v2"),
+    "Reports a failed statement only in `error`, or only in `error_v2`; in both by default.",
+  ),
   raft_index: flag("Adds the request's index in the log."),
   timings: flag("Adds durations in seconds."),
   pretty: flag("Indents the JSON."),
@@ -148,6 +152,10 @@ export const parameters = {
   "db.workload": query(databaseName, "Only this named database. If omitted, all databases."),
   sort: query(choice(...statementSorts), "The field whose largest values come first; `total_ms` by default."),
   by: query(choice("db"), "Sums the statements of each database."),
+  "limit.optimize": query(
+    { ...upTo(2 ** 31 - 1), minimum: 0 },
+    "About this many rows of each index are read; 2,000 by default, and all of them with 0.",
+  ),
   "limit.statements": query(upTo(10_000), "The number of rows; 100 by default."),
 
   nonvoters: flag("Includes read replicas."),

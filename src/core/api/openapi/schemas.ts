@@ -64,6 +64,10 @@ const statements: Members = {
     {},
     {
       error: described(string, "The statement failed."),
+      error_v2: described(
+        object({ message: string }, { sqlite: object({ code: integer, extended_code: integer }) }),
+        "The same failure, with SQLite's result codes if it has any.",
+      ),
       last_insert_id: integer,
       rows_affected: described(integer, "Absent if it is 0."),
       columns: listOf(string),

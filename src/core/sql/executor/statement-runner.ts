@@ -356,7 +356,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   if (error === null) return outcome;
   response.open(options);
   response.beginEntry();
-  response.failEntry(error, "write");
+  response.failEntry(plainFailure(error), "write");
   return { type: "undone", result: response.close(null) };
 }
 

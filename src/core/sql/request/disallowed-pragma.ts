@@ -1,7 +1,7 @@
 import { readStatement } from "../words/mod.ts";
 
-/** Top-level error of a request with a disallowed PRAGMA. It starts with rqlite's message. */
-export const disallowedPragma = "disallowed pragma: wal_checkpoint and query_only can't be used";
+/** Top-level error of a request with a disallowed PRAGMA. It is rqlite's, and programs compare all of it. */
+export const disallowedPragma = "disallowed pragma";
 
 /**
  * Returns whether the statement is a PRAGMA for which the whole request is refused. Stricter than rqlite here: also

@@ -1,6 +1,6 @@
 import { plainMessage } from "../../base/mod.ts";
 import { isTransientCode, type SqlError } from "../sqlite/mod.ts";
-import { type Failure, plainFailure } from "./failure.ts";
+import type { Failure } from "./failure.ts";
 import type { StatementOptions } from "./options.ts";
 
 /** Why a statement failed: an error from SQLite, or from quolite itself. */
@@ -32,16 +32,21 @@ export function namingLimit(message: string, { database, dbTimeoutMs, defaultTim
   return limits.length === 0 ? message : `${message}: ${limits.join(" or ")} has passed`;
 }
 
-/** rqlite's error for every write in a query. */
-export const changeByQuery = plainFailure("attempt to change database via query operation");
+/** The error of every write in a query. */
+export const changeByQuery: SqlError = { code: readonlyCode, message: "attempt to write a readonly database" };
 
-/** Returns the message that rqlite has for an error. Most are SQLite's own. */
-export function errorMessageOf(error: StatementError): string {
+/** Returns the message that rqlite has for an error in `error_v2`. Most are SQLite's own. */
+export function structuredMessageOf(error: StatementError): string {
   if (!isSqlError(error)) return plainMessage(error);
-  if ((error.code & 0xff) === readonlyCode) return changeByQuery.message;
   // rqlite's build has this function, but disabled. This build doesn't have it.
   return error.message === "no such function: load_extension" ? "not authorized" : error.message;
 }
+
+/** Returns the message that rqlite has for an error in `error`. */
+export const errorMessageOf = (error: StatementError): string =>
+  isSqlError(error) && (error.code & 0xff) === readonlyCode
+    ? "attempt to change database via query operation"
+    : structuredMessageOf(error);
 
 /** `SQLITE_CONSTRAINT_DATATYPE`, from a STRICT table. */
 const wrongTypeCode = constraintCode | (12 << 8);

@@ -1,7 +1,7 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { SqlError } from "../sqlite/mod.ts";
 import type { Failure } from "./failure.ts";
-import { isConstraint, isInterrupt } from "./fault.ts";
+import { isConstraint, isInterrupt, isSqlError, type StatementError } from "./fault.ts";
 
 /** The error of a transaction that conflicts with a concurrent write. */
 export const changedError: Failure = {
@@ -60,6 +60,17 @@ export function hranaSqlError({ code, message, offset }: SqlError): Failure {
   const error = { message: `SQLite error: ${message}`, code: `SQLITE_${names[primary] ?? "UNKNOWN"}` };
   const constraint = isConstraint(code) ? constraints[code >> 8] : undefined;
   return constraint === undefined ? error : { ...error, extendedCode: `SQLITE_CONSTRAINT_${constraint}` };
+}
+
+/** `SQLITE_BUSY_SNAPSHOT` */
+const staleSnapshotCode = 5 | (2 << 8);
+
+/** Returns SQLite's extended result code for an error, also if quolite has raised it under that code's name. Null if it has none. */
+export function resultCodeOf(error: StatementError): number | null {
+  if (isSqlError(error)) return error.code;
+  if (error.extendedCode === changedError.extendedCode) return staleSnapshotCode;
+  const named = Object.entries(names).find(([, name]) => error.code === `SQLITE_${name}`);
+  return named === undefined ? null : Number(named[0]);
 }
 
 /** Returns the error of a transaction that a limit or a shortage has rolled back. */

@@ -2,6 +2,8 @@ import type { Clock } from "../../ports/mod.ts";
 import type { SqlConnection, SqlStatement } from "../sqlite/mod.ts";
 import { beginEnvelope, endEnvelope, writeTime } from "./envelope.ts";
 import { plainFailure } from "./failure.ts";
+import { errorMessageOf, type StatementError, structuredMessageOf } from "./fault.ts";
+import { resultCodeOf } from "./hrana-error.ts";
 import type { JsonOutput } from "./json-output.ts";
 import { plainOptions, type StatementOptions } from "./options.ts";
 import type { JsonReply } from "./reply.ts";
@@ -106,17 +108,40 @@ export class ResponseWriter implements ResultSink {
   }
 
   /** Replaces the entry by an error. No part of the entry may have been taken from the output. */
-  failEntry(message: string, kind: EntryKind): void {
-    const { output } = this;
+  failEntry(error: StatementError, kind: EntryKind): void {
+    const { output, options } = this;
+    const message = errorMessageOf(error);
     this.firstError ??= message;
     output.rewind(this.#entryLength, this.#entryDepth);
     output.open("{");
-    if (kind === "rows" && this.options.associative) {
+    if (kind === "rows" && options.associative) {
       output.member("rows");
       output.ascii("[]");
     }
-    output.member("error");
-    output.text(message);
+    if (options.errors !== "v2") {
+      output.member("error");
+      output.text(message);
+    }
+    if (options.errors !== "v1") this.#writeStructuredError(error);
+    output.close("}");
+  }
+
+  #writeStructuredError(error: StatementError): void {
+    const { output } = this;
+    const code = resultCodeOf(error);
+    output.member("error_v2");
+    output.open("{");
+    output.member("message");
+    output.text(structuredMessageOf(error));
+    if (code !== null) {
+      output.member("sqlite");
+      output.open("{");
+      output.member("code");
+      output.integer(code & 0xff);
+      output.member("extended_code");
+      output.integer(code);
+      output.close("}");
+    }
     output.close("}");
   }
 

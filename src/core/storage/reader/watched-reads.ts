@@ -32,10 +32,12 @@ const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the res
 export function runWatched(
   connections: SnapshotConnections<RecordedPages>,
   { clock, hasher, memory }: { readonly clock: Clock; readonly hasher: Hasher; readonly memory: MemoryShare },
-  { body, options }: StatementRequest,
+  { body, options: asked }: StatementRequest,
   at: LogIndex,
   createLimit: (timeoutMs: number) => RunLimit,
 ): ThreadResult {
+  // The result of a live query that has failed is only a message.
+  const options = { ...asked, errors: "v1" } as const;
   const queries: readonly string[] = JSON.parse(new TextDecoder().decode(body));
   let taken = connections.take(at);
   if (taken === null) return noMemory;

@@ -42,7 +42,10 @@ test("db=(default) is refused wherever it would reach other databases, or be ign
 
 test.each([
   ["CREATE TABLE a(error); INSERT INTO a VALUES('\"error\":') RETURNING error", /^200 /],
-  ["BEGIN; DELETE FROM own; CREATE TABLE own(a); COMMIT;", /^400 {"results":\[{"error":"table own already exists"}]}$/],
+  [
+    "BEGIN; DELETE FROM own; CREATE TABLE own(a); COMMIT;",
+    /^400 {"results":\[{"error":"table own already exists","error_v2":.*}]}$/,
+  ],
   ["DROP TABLE own; CREATE TABLE own(a INT) ENGINE=InnoDB;", /^400 .*"error":/],
   ["DELETE FROM own; BEGIN; SELECT 1;", /^400 .*"error":"transaction left open/],
   ["DELETE FROM own; CREATE TRIGGER t INSTEAD OF INSERT ON own BEGIN SELECT 1; END", /^400 .*cannot create INSTEAD OF/],

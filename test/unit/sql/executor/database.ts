@@ -103,11 +103,17 @@ export class TestDatabase {
   }
 
   run(endpoint: StatementEndpoint, body: ParsedBody, options: Options, surroundings: TransactionScope): GroupRunResult {
-    return this.writes.runWrite(endpoint, body, { ...plainOptions, ...options }, surroundings, this.#limit());
+    return this.writes.runWrite(
+      endpoint,
+      body,
+      { ...plainOptions, errors: "v1", ...options },
+      surroundings,
+      this.#limit(),
+    );
   }
 
   startRead(endpoint: "query" | "request", body: ParsedBody, options: Options = {}): ReadRun | "not-read-only" {
-    const run = this.reads.startRead(endpoint, body, { ...plainOptions, ...options }, this.#limit());
+    const run = this.reads.startRead(endpoint, body, { ...plainOptions, errors: "v1", ...options }, this.#limit());
     return "to" in run ? "not-read-only" : run;
   }
 

@@ -173,7 +173,8 @@ test("rqlite-style requests inside a transaction follow rqlite's rules for param
   expect(client.call("execute", unfit)).toMatch(/not enough args.*too many args/);
   expect(client.call("execute", inserts)).toBe(
     '{"results":[{"last_insert_id":1,"rows_affected":1},{"columns":["name"],"types":["text"],"values":[["b"]]},' +
-      '{"last_insert_id":3,"rows_affected":1},{"error":"UNIQUE constraint failed: foo.id"},' +
+      '{"last_insert_id":3,"rows_affected":1},{"error":"UNIQUE constraint failed: foo.id",' +
+      '"error_v2":{"message":"UNIQUE constraint failed: foo.id","sqlite":{"code":19,"extended_code":1555}}},' +
       "{}]}",
   );
   expect(client.call("request", ["SELECT count(*) FROM foo", "DELETE FROM foo WHERE id > 9"])).toBe(

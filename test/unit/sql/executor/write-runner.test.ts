@@ -202,7 +202,7 @@ describe.each(["alone", "group"] as const)("the write runner (transaction scope:
 
   test("a write request rejects ATTACH and temporary tables", () => {
     const made = database();
-    expect(send(made, "execute", ["ATTACH 'x' AS y"])).toMatch(/^\{"results":\[\{"error":"ATTACH/);
+    expect(send(made, "execute", ["ATTACH 'x' AS y"])).toBe('{"results":[{"error":"not authorized"}]}');
     expect(send(made, "execute", ["CREATE TEMP TABLE x(y)"])).toMatch(/^\{"results":\[\{"error":"temporary/);
   });
 });

@@ -284,6 +284,7 @@ test("a response stays valid JSON when a statement fails after the result limit 
   const { results } = JSON.parse(
     show(runner.runWrite("execute", body, plainOptions, "alone", { stopReason: () => null })),
   );
-  expect(results.slice(-2)).toEqual([{ error: "no such table: missing" }, { error: `near "${"x".repeat(194)}` }]);
+  const entry = (error: string) => ({ error, error_v2: { message: error, sqlite: { code: 1, extended_code: 1 } } });
+  expect(results.slice(-2)).toEqual([entry("no such table: missing"), entry(`near "${"x".repeat(194)}`)]);
   database.close();
 });

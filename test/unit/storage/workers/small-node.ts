@@ -152,7 +152,7 @@ export class SmallNode {
       endpoint,
       format: isText ? "text" : "json",
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
-      options: { ...plainOptions, ...options },
+      options: { ...plainOptions, errors: "v1", ...options },
       cancelToken: cell,
       forwardId,
     };

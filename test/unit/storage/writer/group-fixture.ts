@@ -102,7 +102,7 @@ export class GroupEngine {
       endpoint,
       format: isText ? "text" : "json",
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
-      options: { ...plainOptions, ...options },
+      options: { ...plainOptions, errors: "v1", ...options },
       cancelToken: cell,
       forwardId,
     };
