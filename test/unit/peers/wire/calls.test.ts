@@ -497,6 +497,43 @@ test.each([true, false])("a strict call with isExtensible %s differs only in an 
   expect(read.ok && read.value.isExtensible === true).toBe(isExtensible);
 });
 
+test.each([undefined, "v1", "v2"] as const)(
+  "errors=%s survives beside the other marks, in an existing field",
+  (errors) => {
+    const example = argumentExamples.databases;
+    for (const [isExtensible, isStrict, pretty] of Array.from({ length: 8 }, (_, n) =>
+      [1, 2, 4].map((bit) => (n & bit) !== 0),
+    )) {
+      const options = {
+        ...example.requestOptions.options,
+        errors,
+        pretty: pretty === true,
+        ...(isStrict && { isStrict }),
+      };
+      const args = {
+        ...example,
+        requestOptions: { ...example.requestOptions, options },
+        isExtensible: isExtensible === true,
+      };
+      const read = readArguments("databases", overTheWire(writeArguments("databases", args)));
+      expect(read.ok && [read.value.requestOptions.options, read.value.isExtensible === true]).toEqual([
+        options,
+        isExtensible,
+      ]);
+    }
+  },
+);
+
+test("an export from a node of 0.8.0, which has no mark, gets no error_v2", () => {
+  const options = { ...requestOptions.options, pretty: false };
+  const fields = [
+    writeArguments("statements", { ...argumentExamples.statements, requestOptions: { ...requestOptions, options } }),
+  ].flat();
+  expect(readArguments("statements", fields.with(7, 10_000))).toMatchObject({
+    value: { requestOptions: { options: { errors: "v1" } } },
+  });
+});
+
 test("the writes of /outbox are strict even if their hub has not marked them", () => {
   const outbox = { file: "a".repeat(32), account: "0".repeat(32), after: 0, isLastTry: false, format: "json" } as const;
   const unmarked = { ...requestOptions, options: { ...requestOptions.options, outbox } };
