@@ -4,6 +4,7 @@ export const clientPermissions = [
   "query",
   "backup",
   "load",
+  "optimize",
   "snapshot",
   "remove",
   "promote",
@@ -23,7 +24,7 @@ const permissions = [...tokenPermissions, "join", "join-read-only", "cdc-hwm-upd
 
 export type Permission = (typeof permissions)[number];
 
-export const dataPermissions: readonly Permission[] = ["execute", "query", "backup", "load"];
+export const dataPermissions: readonly Permission[] = ["execute", "query", "backup", "load", "optimize"];
 
 /** Returns whether a permission is about the content of a database. */
 export const isAboutData = (permission: Permission): boolean => dataPermissions.includes(permission);

@@ -1,8 +1,8 @@
 import { messageOf, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type LocalOperations, localSql } from "../requests/local/mod.ts";
-import { housekeeper, internalOptions, type OwnFailure, type OwnSql, type RequestOptions } from "../service/mod.ts";
-import { listedDatabase, listQuery, type OptimizedDatabase, refreshStatistics } from "../sql/request/mod.ts";
+import { housekeeper, internalOptions, type OwnFailure, type RequestOptions } from "../service/mod.ts";
+import { listedDatabase, listQuery } from "../sql/request/mod.ts";
 import { liftedTimeoutMs, plainOptions } from "../sql/results/mod.ts";
 import type { MaintainedNode } from "./maintenance.ts";
 
@@ -20,9 +20,8 @@ export function maintained(host: NodeHost, local: LocalOperations, signal: Abort
       const page = await sql.query([listQuery({ prefix: "", after, limit: 1_000 })], internalOptions("weak"));
       return page.ok ? page.value.map(listedDatabase) : [];
     },
-    vacuum: () => faultOf(sql.execute("VACUUM", optionsFor()).then(orThrow)),
-    optimize: (database) =>
-      faultOf(refreshStatistics(optimized(sql, optionsFor(database)), database === undefined ? "default" : "named")),
+    vacuum: () => faultOf(sql.execute("VACUUM", optionsFor())),
+    optimize: (database) => faultOf(sql.optimize(optionsFor(database))),
   };
 }
 
@@ -32,19 +31,12 @@ function optionsFor(database?: string): RequestOptions {
   return internalOptions("weak", { ...plainOptions, ...own });
 }
 
-function optimized(sql: OwnSql, options: RequestOptions): OptimizedDatabase {
-  return {
-    query: async (text) => orThrow(await sql.query([text], options)),
-    execute: async (texts) => {
-      const statements = texts.map((text) => [text] as const);
-      return orThrow(await sql.batch("execute", statements, options)).flat();
-    },
-  };
+async function faultOf(work: Promise<Outcome<unknown, OwnFailure>>): Promise<string | null> {
+  try {
+    const outcome = await work;
+    if (outcome.ok) return null;
+    return "message" in outcome.error ? outcome.error.message : "not leader";
+  } catch (error) {
+    return messageOf(error);
+  }
 }
-
-function orThrow<T>(outcome: Outcome<T, OwnFailure>): T {
-  if (outcome.ok) return outcome.value;
-  throw new Error("message" in outcome.error ? outcome.error.message : "not leader");
-}
-
-const faultOf = (work: Promise<unknown>): Promise<string | null> => work.then(() => null, messageOf);

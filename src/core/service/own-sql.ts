@@ -1,5 +1,10 @@
 import { done, failed, type JsonObject, type Outcome, plainMessage } from "../base/mod.ts";
-import type { DatabaseCommand, DatabaseCommandReply } from "../sql/request/mod.ts";
+import {
+  type DatabaseCommand,
+  type DatabaseCommandReply,
+  type OptimizedDatabase,
+  refreshStatistics,
+} from "../sql/request/mod.ts";
 import {
   asOwnSql,
   errorReply,
@@ -136,6 +141,25 @@ export class OwnSql {
       : answer;
   }
 
+  /** Runs `refreshStatistics` in the database that the options name, and returns its number of tables. */
+  async optimize(requestOptions: RequestOptions, limit?: number): Result<number> {
+    const db: OptimizedDatabase = {
+      query: async (sql) => orThrow(await this.query([sql], requestOptions)),
+      execute: async (texts) => {
+        const statements = texts.map((sql) => [sql] as const);
+        return orThrow(await this.batch("execute", statements, requestOptions)).flat();
+      },
+    };
+    try {
+      return done(
+        await refreshStatistics(db, requestOptions.options.database === undefined ? "default" : "named", limit),
+      );
+    } catch (thrown) {
+      if (thrown instanceof OwnSqlError) return failed(thrown.failure);
+      throw thrown;
+    }
+  }
+
   /** Changes the catalog of databases and tokens. The service validates a client's command. */
   catalog(
     command: DatabaseCommand | { readonly unchecked: JsonObject },
@@ -164,6 +188,21 @@ export class OwnSql {
     if (failure !== null) return failed(wrap(failure));
     return done({ body, servedBy: reply.servedBy, replayed: reply.isReplayed === true ? text : null });
   }
+}
+
+/** Carries a failure through code that expects exceptions. */
+class OwnSqlError extends Error {
+  readonly failure: OwnFailure;
+
+  constructor(failure: OwnFailure) {
+    super(failure.type);
+    this.failure = failure;
+  }
+}
+
+function orThrow<T>(outcome: Outcome<T, OwnFailure>): T {
+  if (outcome.ok) return outcome.value;
+  throw new OwnSqlError(outcome.error);
 }
 
 function statementFailure(at: number, message: string): Extract<OwnFailure, { type: "statement" }> {

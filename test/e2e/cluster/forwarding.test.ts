@@ -58,11 +58,13 @@ describe("requests that need the leader", () => {
     expect(cut.servedBy).toBe(leader.raftAddress);
     expect(cut.text).toContain('"values":[[1.0,{"text":"fi","bytes":5}]],"more":true}');
     // An SQL error is a normal response.
-    const wrong = await execute(follower, ["INSERT INTO nowhere VALUES(1)"]);
-    expect([wrong.text, wrong.servedBy]).toEqual([
-      `{"results":[{"error":"no such table: nowhere"}]}`,
-      leader.raftAddress,
-    ]);
+    const error = "no such table: nowhere";
+    const error_v2 = { message: error, sqlite: { code: 1, extended_code: 1 } };
+    for (const [errors, entry] of Object.entries({ "": { error, error_v2 }, v1: { error }, v2: { error_v2 } })) {
+      const wrong = await ask(follower, `/db/execute?errors=${errors}`, postOf(["INSERT INTO nowhere VALUES(1)"]));
+      expect([wrong.text, wrong.servedBy]).toEqual([JSON.stringify({ results: [entry] }), leader.raftAddress]);
+    }
+    expect((await ask(follower, "/db/optimize", { method: "POST" })).status).toBe(503);
     // Text that is not UTF-8 can be forwarded, unlike in rqlite.
     expect((await query(follower, "SELECT CAST(x'ff' AS TEXT)", "?level=weak")).status).toBe(200);
   });

@@ -24,6 +24,7 @@ const routes: readonly (readonly [path: string, ...permissions: readonly string[
   ["/db/load", "load"],
   ["/db/sql", "query"],
   ["/boot", "load"],
+  ["/db/optimize", "optimize"],
   ["/snapshot", "snapshot"],
   ["/reap", "snapshot"],
   ["/remove", "remove"],

@@ -76,7 +76,18 @@ const ofMember: Details = { takes: toLeader, body: json("NodeId", { id: "n3" }),
 const ofKnownMember: Details = { ...ofMember, also: { 404: clusterErrors } };
 const reading = ["level", "freshness", "freshness_strict", "linearizable_timeout", ...toLeader, "pretty"] as const;
 const values = ["associative", "blob_array", "exact", "rows_max", "value_max"] as const;
-const running = ["db", "transaction", "tx", "seq", "db_timeout", "strict", ...values, "raft_index", "timings"] as const;
+const running = [
+  "db",
+  "transaction",
+  "tx",
+  "seq",
+  "db_timeout",
+  "strict",
+  "errors",
+  ...values,
+  "raft_index",
+  "timings",
+] as const;
 const querying = [
   ...running,
   ...reading,
@@ -314,6 +325,15 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     "GET /status": op("getStatus", "Get a report on this node", json("Status"), taking("key", "pretty")),
     "GET /readyz": op("getReadiness", "Check whether this node is ready", text, taking("noleader", "sync", ...probing)),
     "GET /metrics": op("getMetrics", "Get metrics in the format of Prometheus", text),
+    "POST /db/optimize": op(
+      "optimize",
+      "Refresh the query planner's statistics",
+      jsonOf(object({ tables_optimized: integer })),
+      {
+        note: "Only the leader accepts it.",
+        takes: ["db", "limit.optimize", "db_timeout", "redirect"],
+      },
+    ),
     "POST /snapshot": op("snapshot", "Write a checkpoint now", empty, { also: { 204: empty } }),
     "POST /reap": op("reap", "Write a checkpoint now, and count what it replaces", json("Reaping")),
     "GET /licenses": op("getLicenses", "Get the licenses of quolite and of the packages in it", text),

@@ -86,7 +86,7 @@ async function optimize(db: Database, prefix: string, names: ReadonlySet<string>
   }
 }
 
-function optimizeOne(db: Pick<Database, "query" | "batch">): Promise<void> {
+function optimizeOne(db: Pick<Database, "query" | "batch">): Promise<number> {
   return refreshStatistics({
     query: async (sql) => (await db.query(sql)).map(Object.values),
     execute: async (statements) => (await db.batch(statements)).flatMap(({ rows }) => rows.map(Object.values)),

@@ -21,8 +21,8 @@ const tablesPerRequest = 50;
 /** Only lists what `PRAGMA optimize` would analyze, among all tables. It changes nothing, but needs a connection that may write. */
 const candidatesSql = "PRAGMA main.optimize=0x10003";
 const candidate = /^ANALYZE "main"\."(.*)"$/s;
-/** The limit of `PRAGMA optimize`. */
-const limitSql = "PRAGMA analysis_limit=2000";
+/** The `analysis_limit` of `PRAGMA optimize`. */
+const limitDefault = 2_000;
 /** Creates `sqlite_stat1` if it is missing, and makes all connections load it. */
 const reloadSql = "ANALYZE main.sqlite_schema";
 const tablesSql =
@@ -42,13 +42,18 @@ type DatabaseKind = "default" | "named";
 
 /**
  * Analyzes the large tables that need it, and replaces the statistics of small ones by their sizes, unless they still fit. A named database
- * gets no sizes, because each row of statistics makes a switch to it more expensive.
+ * gets no sizes, because each row of statistics makes a switch to it more expensive. `limit` is the approximate number of rows to read
+ * of each index, or 0 for all. Returns the number of tables whose statistics have changed.
  */
-export async function refreshStatistics(db: OptimizedDatabase, kind: DatabaseKind = "named"): Promise<void> {
+export async function refreshStatistics(
+  db: OptimizedDatabase,
+  kind: DatabaseKind = "named",
+  limit = limitDefault,
+): Promise<number> {
   const listed = await db.execute([candidatesSql]);
   const candidates = new Set(listed.flatMap(([sql]) => candidate.exec(`${sql}`)?.[1]?.replaceAll('""', '"') ?? []));
   const tables = kind === "named" ? [...candidates] : (await db.query(tablesSql)).map(([name]) => `${name}`);
-  if (tables.length === 0) return;
+  if (tables.length === 0) return 0;
   const recorded = await recordedRows(db);
   const groups: Rows[] = [];
   for (let from = 0; from < tables.length; from += tablesPerRequest) {
@@ -56,16 +61,21 @@ export async function refreshStatistics(db: OptimizedDatabase, kind: DatabaseKin
     groups.push(await db.query(some.map(countSql).join(" UNION ALL ")));
   }
   const recordsSizes = kind === "default" && groups.flat().some(([, rows]) => Number(rows) >= analyzedRowsMin);
+  let changedCount = 0;
   for (const counts of groups) {
-    const changes = counts.flatMap(([name, rows]) => {
+    const changes = counts.map(([name, rows]) => {
       const table = `${name}`;
       if (Number(rows) < analyzedRowsMin)
         return changesForSmall(table, Number(rows), recorded.get(foldCase(table)), recordsSizes);
       return candidates.has(table) ? [`ANALYZE main.${quotedName(table)}`] : [];
     });
     const creation = recordsSizes && recorded.size === 0 ? [reloadSql] : [];
-    if (changes.length > 0) await db.execute([limitSql, ...creation, ...changes, reloadSql]);
+    const changed = changes.filter((statements) => statements.length > 0);
+    if (changed.length > 0)
+      await db.execute([`PRAGMA analysis_limit=${limit}`, ...creation, ...changed.flat(), reloadSql]);
+    changedCount += changed.length;
   }
+  return changedCount;
 }
 
 const countSql = (table: string): string =>

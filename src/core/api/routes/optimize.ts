@@ -1,0 +1,28 @@
+/** `/db/optimize`: refreshes the planner's statistics now, as `-auto-optimize-int` does at intervals. */
+
+import { housekeeper, internalOptions, OwnSql, refusalOf } from "../../service/mod.ts";
+import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import { type ApiHandler, refuse, send, textError } from "../http/mod.ts";
+
+/** SQLite keeps `analysis_limit` in a 32-bit integer. */
+const limitMax = 2 ** 31 - 1;
+
+export const optimize: ApiHandler = async (c) => {
+  const { service, parameters, caller } = c.var;
+  const text = c.req.query("limit");
+  if (text !== undefined && !/^[+-]?\d+$/.test(text)) return send(c, textError(400, "limit is not a valid integer"));
+  const limit = text === undefined ? undefined : Number(text);
+  if (limit !== undefined && (limit < 0 || limit > limitMax))
+    return send(c, textError(400, `invalid analysis limit: ${text}: expected 0 to ${limitMax}`));
+
+  const asked = parameters.requestOptions.execute.options;
+  const options = { ...plainOptions, ...choiceOf(asked), dbTimeoutMs: asked.dbTimeoutMs };
+  // A follower can't forward the statements, because the leader would ask for the permission `execute`.
+  const onLeader = { ...internalOptions("weak", options, parameters.timeoutMs), redirect: true };
+  const sql = new OwnSql(service, { ...housekeeper, isClosed: () => caller.isClosed() });
+  const tables = await sql.optimize(onLeader, limit);
+  if (tables.ok) return c.body(`${JSON.stringify({ tables_optimized: tables.value })}\n`);
+  if (tables.error.type === "redirect" && !parameters.redirect)
+    return send(c, textError(503, "not leader: send this request to the leader, or add the parameter redirect"));
+  return refuse(c, refusalOf(tables.error, "FAILED"));
+};
