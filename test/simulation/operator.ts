@@ -19,7 +19,7 @@ export interface OperatorRates {
    * disk.
    */
   readonly wipeChance: number;
-  /** Probability that a node returns as a read replica, or as a voter if it was one. */
+  /** Probability that a node is promoted or demoted instead of replaced, and that a replaced one returns in the other role. */
   readonly turnChance: number;
 }
 
@@ -48,8 +48,11 @@ export class Operator {
   readonly #rng: Rng;
   readonly #diskRng: Rng;
   readonly #moveRng: Rng;
+  readonly #roleRng: Rng;
   /** Nodes that have a vote or will have one. */
   readonly #voters: Set<Machine>;
+  /** Nodes that keep the flags of their former role. */
+  readonly #withOldFlags = new Set<Machine>();
   /** Nodes that are not in the cluster at the moment. */
   readonly #outside = new Set<Machine>();
   #isOver = false;
@@ -72,6 +75,7 @@ export class Operator {
     this.#rng = sim.rng("operator");
     this.#diskRng = sim.rng("disks");
     this.#moveRng = sim.rng("moves");
+    this.#roleRng = sim.rng("roles");
     this.#voters = new Set(machines.slice(0, topology.voters));
   }
 
@@ -154,7 +158,7 @@ export class Operator {
       ({ node }) => node.raftAddress,
     );
     const flags = [`-join=${addresses.join(",")}`, `-join-interval=${this.#rates.joinIntervalMs}ms`];
-    return this.#voters.has(machine) ? flags : [...flags, "-raft-non-voter"];
+    return this.#voters.has(machine) !== this.#withOldFlags.has(machine) ? flags : [...flags, "-raft-non-voter"];
   }
 
   async #replace(): Promise<void> {
@@ -163,6 +167,9 @@ export class Operator {
     const inside = this.#machines.filter((machine) => !this.#outside.has(machine));
     const machine = inside[rng.below(inside.length)];
     const votersIn = inside.filter((one) => this.#voters.has(one)).length;
+    const isOnlyVoter = machine !== undefined && this.#voters.has(machine) && votersIn < 2;
+    if (machine !== undefined && !isOnlyVoter && this.#roleRng.chance(this.#rates.turnChance))
+      return this.#changeRole(machine);
     if (
       machine !== undefined &&
       this.#outside.size === 0 &&
@@ -175,7 +182,7 @@ export class Operator {
       this.#outside.delete(machine);
       return;
     }
-    if (machine === undefined || (this.#voters.has(machine) && votersIn < 2)) return;
+    if (machine === undefined || isOnlyVoter) return;
     this.#outside.add(machine);
     const others = inside.filter((one) => one !== machine);
     // The others need a majority to remove it.
@@ -185,6 +192,30 @@ export class Operator {
     await this.#sim.sleep(rng.random() * rng.pick([0, 500, 5_000]));
     await this.#bringBack(machine, false);
     this.#outside.delete(machine);
+  }
+
+  /** Promotes or demotes a node, and leaves its flags as they are unless the leader asks for others. */
+  async #changeRole(machine: Machine): Promise<void> {
+    const { node, faults, name } = machine;
+    const change = this.#voters.has(machine) ? "demote" : "promote";
+    this.#sim.line("operator", `${change}s ${name}`);
+    if (!this.#voters.delete(machine)) this.#voters.add(machine);
+    if (!this.#withOldFlags.delete(machine)) this.#withOldFlags.add(machine);
+    const body = new TextEncoder().encode(JSON.stringify({ id: name }));
+    for (;;) {
+      const reply = await this.#ask(this.#machines, { method: "POST", target: `/${change}?timeout=5s`, body });
+      if (reply.type === "answer" && reply.status === 200) break;
+      const lacksFlags = reply.type === "answer" && new TextDecoder().decode(reply.body).includes("restart it with");
+      if (lacksFlags && this.#withOldFlags.delete(machine)) {
+        node.moreFlags = this.#joinFlags(machine, this.#machines, true);
+        if (node.isUp) node.kill();
+        faults.restartLater();
+      }
+      await this.#sim.sleep(100 + this.#roleRng.random() * 1_000);
+    }
+    if (change === "promote" && node.disk.exists(`${node.dir}/raft/replica.json`))
+      throw new Violation("a voter never gives up its data", `${name} is promoted, and has a replica record`);
+    this.#sim.coverage.hit(`node ${change}d`);
   }
 
   /** Stops a node and starts it at another address, as documented. */
@@ -294,6 +325,7 @@ export class Operator {
       await this.#sim.sleep(lateJoinMs);
     } while (this.#mayBeMember(machine));
     if (rng.chance(wipeChance)) machine.wipe();
+    this.#withOldFlags.delete(machine);
     if (rng.chance(turnChance)) {
       if (this.#voters.delete(machine)) this.#sim.coverage.hit("voter becomes replica");
       else {
@@ -313,8 +345,10 @@ export class Operator {
     for (let waitedMs = 0; !this.#isIn(machine); waitedMs += 50) {
       if (waitedMs >= joinMsMax && node.hasOpened) {
         waitedMs = 0;
-        // A join from before its end may have been carried out since. A vote can change only while a node is no member.
+        // A join from before its end may have been carried out since. A join changes no member's role.
         if (!isMember && this.#mayBeMember(machine)) await this.#remove(machine, [this.#machines, this.#machines]);
+        // A node that has lost its disk loses its role too if its join is interrupted after its removal.
+        if (!isMember && this.#withOldFlags.delete(machine)) node.moreFlags = this.#joinFlags(machine, this.#machines);
         if (node.isUp) node.kill();
         node.start();
       }
