@@ -188,6 +188,12 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.link("Cluster").click();
     await tab.button("Make leader: n2").click();
     await tab.shows(".events", "n2 became the leader");
+    let questions = 0;
+    tab.page.on("dialog", () => questions++);
+    await tab.button("Demote n1").dblclick();
+    await tab.button("Promote n1").click();
+    await tab.button("Demote n1").waitFor();
+    expect(questions).toBe(2);
     tab.expected.push(connectionLost);
     await cluster.node(1).kill();
     await tab.link("Go on at n2").click();

@@ -84,7 +84,7 @@ describe("read replicas", () => {
   variant("a read replica can't be the target of a leadership transfer, and is never elected", async () => {
     const { cluster } = shared;
     const { status, text } = await giveUpLeadership(await cluster.leader(), `{"id":"n3"}`);
-    expect([status, text]).toEqual([500, "stepdown: target is not a voter\n"]);
+    expect([status, text]).toEqual([500, '{"error":"target is not a voter"}']);
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     await Promise.all([leader.kill(), follower.kill()]);
     const replica = cluster.node(3);
@@ -127,9 +127,9 @@ describe("leadership", () => {
     const leader = await cluster.leader();
     for (const node of cluster.nodes) {
       const same = await giveUpLeadership(node, JSON.stringify({ id: leader.id }));
-      expect([same.status, same.text]).toEqual([500, "stepdown: cannot step down to the current Leader\n"]);
+      expect([same.status, same.text]).toEqual([500, '{"error":"cannot step down to the current Leader"}']);
       const unknown = await giveUpLeadership(node, `{"id":"n9"}`);
-      expect([unknown.status, unknown.text]).toEqual([500, "stepdown: node not found in cluster\n"]);
+      expect([unknown.status, unknown.text]).toEqual([404, '{"error":"node not found in cluster"}']);
     }
     expect(await cluster.leader()).toBe(leader);
   });
@@ -195,7 +195,7 @@ describe("shrinking a cluster", () => {
     await leader.stop();
     const lone = await startCluster(["bun"]);
     const { status, text } = await remove(lone.node(1), "n1");
-    expect([status, text]).toEqual([500, "need at least one voter in configuration: {[]}\n"]);
+    expect([status, text]).toEqual([500, '{"error":"need at least one voter in configuration: {[]}"}']);
   });
 
   variant("a removed node that restarts with -join waits for a leader, and then rejoins", async () => {

@@ -35,6 +35,8 @@ test("the commands of docs/clustering.md and docs/backup.md replace and restart 
 
   expect(await run("A rolling restart")).toMatch(/\[\+\]sync ok.*"v\d+\.\d+\.\d+"/s);
 
+  await run("Promoting and demoting a node");
+  expect((await admin(4001, "/nodes")).match(/"voter":true/g)).toHaveLength(3);
   await run("Removing a node");
   expect((await admin(4001, "/nodes")).match(/"reachable":/g)).toHaveLength(2);
 });

@@ -92,8 +92,9 @@ describe("a cluster with credentials", () => {
       ["POST", "/db/request?level=weak", '["SELECT 1"]', "remote Request not authorized\n"],
       ["GET", "/db/backup", "", "remote backup not authorized\n"],
       ["POST", "/db/load", "CREATE TABLE IF NOT EXISTS bar(a)", "remote load not authorized\n"],
-      ["DELETE", "/remove", '{"id":"n9"}', "remote remove node not authorized\n"],
-      ["POST", "/leader", "", "remote stepdown not authorized\n"],
+      ["DELETE", "/remove", '{"id":"n9"}', '{"error":"unauthorized"}'],
+      ["POST", "/promote", '{"id":"n1"}', '{"error":"unauthorized"}'],
+      ["POST", "/leader", "", '{"error":"unauthorized"}'],
     ];
     for (const follower of [nodeOf(2), nodeOf(3)]) {
       for (const [method, path, body, refusal] of requests) {

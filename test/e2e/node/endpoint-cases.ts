@@ -108,13 +108,13 @@ export const endpointCases: readonly EndpointCase[] = [
   }),
   get("14.3", "/leader", 200, whole(nodeObject)),
   get("14.3", "/leader?pretty", 200, /^\{\n {4}"id": "/),
-  post("14.3 a single node", "/leader?wait", 500, "stepdown: cannot find peer\n"),
+  post("14.3 a single node", "/leader?wait", 500, '{"error":"cannot find peer"}'),
   post("14.3", "/leader", 400, /^invalid JSON: /, { type: "application/json", body: "{" }),
-  post("14.3", "/leader", 500, "stepdown: node not found in cluster\n", {
+  post("14.3", "/leader", 404, '{"error":"node not found in cluster"}', {
     type: "application/json",
     body: '{"id":"n9"}',
   }),
-  post("14.3 a body with another content type is ignored", "/leader?wait", 500, "stepdown: cannot find peer\n", {
+  post("14.3 any content type", "/leader?wait", 404, '{"error":"node not found in cluster"}', {
     type: json,
     body: '{"id":"n9"}',
   }),

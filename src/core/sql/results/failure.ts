@@ -28,6 +28,7 @@ export const failureKinds = {
   NO_SUCH_ACTIVITY: { status: 404, effect: "none" },
   NO_SUCH_DATABASE: { status: 404, effect: "none" },
   NO_SUCH_LEASE: { status: 404, effect: "none" },
+  NO_SUCH_NODE: { status: 404, effect: "none" },
   NO_SUCH_TOKEN: { status: 404, effect: "none" },
   NO_SUCH_WRITE: { status: 404, effect: "none" },
   CONFLICT: { status: 409, effect: "none", libsqlCode: "INVALID_REQUEST" },

@@ -81,6 +81,7 @@ export const userCases: readonly HttpCase[] = [
     { gid: "g" },
     { perm: [] },
   ].map((claims) => withToken(claims, writeInAcme)),
+  ...["/promote", "/demote"].map((path) => post(path, { id: "missing" })),
   get("/console/session"),
   post("/console/session", { user: "all", password: "wrong" }),
   post("/console/session", { user: "all", password: "secret" }, { keep: { COOKIE: /^([^;]+)/ } }),

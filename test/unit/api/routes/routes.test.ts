@@ -103,7 +103,7 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
   test.each(everyMethod)(
     "a route serves %s if it supports that method, and otherwise returns 405 with an Allow header",
     async (method) => {
-      const node = new FakeNode(leading, { servesHeap: true });
+      const node = new FakeNode(leading, { servesProfiles: true });
       // With a body, this is libSQL's route for statements.
       const response = await (path === "/" ? node.send(method, path) : send(node, method, path, []));
       expect(response.headers.get("allow")?.split(", ").sort()).toEqual(
@@ -122,7 +122,7 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
   );
 
   test("a route checks permissions before the HTTP method", async () => {
-    const all = new FakeNode(leading, { authorizer: listAuthorizer, servesHeap: true });
+    const all = new FakeNode(leading, { authorizer: listAuthorizer, servesProfiles: true });
     const method = methods[0] ?? "GET";
     expect((await send(all, method, path, permissions)).status).toBe(status);
     expect(all.metrics.http.auth_ok).toBe(permissions.length > 0 ? 1 : 0);

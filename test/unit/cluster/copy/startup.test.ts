@@ -32,6 +32,32 @@ function replicaDisk(commitIndex = 5): FaultyFiles {
   return files;
 }
 
+test.for([
+  ["nothing has happened", 1, 5, 9, false, false],
+  ["its promotion is committed", 2, 6, 9, true, false],
+  ["another change is not committed yet", 1, 10, 9, false, false],
+  ["another change is committed", 1, 6, 9, false, true],
+  ["another leader has committed", 2, 5, 9, false, true],
+] as const)(
+  "a pledge decides whether a restarted replica may give up its data when %s",
+  ([_name, commitTerm, configurationIndex, commitIndex, voter, mayGiveUp]) => {
+    const files = replicaDisk();
+    const identity = prepareCopy({ ...ports, files, hasher }, config);
+    if (!identity.ok) throw new Error(identity.error);
+    const { id } = identity.value;
+    const open = (commitTerm: number, index: number, voter: boolean): ReplicaRecord => {
+      const cluster = new ClusterState(id, { members: [{ id, address: "till:1", voter }] });
+      cluster.configurationIndex = logIndex(index);
+      const node = { commitIndex: logIndex(commitIndex), commitTerm: term(commitTerm), lastIndex: logIndex(10) };
+      return new ReplicaRecord({ node, cluster, clusterId: "c" }, files, config, identity.value);
+    };
+    expect(open(1, 5, false).pledge({ term: 1, configurationIndex: 5 })).toBe(true);
+    expect(markDamaged(files, config)).toBe(false);
+    expect(open(commitTerm, configurationIndex, voter).mayVote).toBe(!mayGiveUp);
+    expect(markDamaged(files, config)).toBe(mayGiveUp);
+  },
+);
+
 const noMarks = { superseded: false, damaged: false, setAside: false, replacement: false };
 const plain = { type: "start", damagedData: "none", discardsSuperseded: false, outdated: "none" };
 
