@@ -188,6 +188,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.link("Cluster").click();
     await tab.button("Make leader: n2").click();
     await tab.shows(".events", "n2 became the leader");
+    tab.expected.push(/dialog: confirm/);
     let questions = 0;
     tab.page.on("dialog", () => questions++);
     await tab.button("Demote n1").dblclick();
