@@ -301,6 +301,8 @@ const operations: readonly HttpCase[] = [
   post("/snapshot?trailing_logs=1"),
   post("/snapshot?trailing_logs=x"),
   post("/reap"),
+  post("/db/optimize?limit=0"),
+  post("/db/execute?errors=v1", ["SELEC"]),
   post("/leader", { id: "missing" }),
   ...["", "{}", '{"id":"missing"}'].map((body) => call("DELETE", "/remove", { body })),
   read("SELECT 1", "", { name: "a foreign page", headers: { origin: "http://example.com" } }),
