@@ -51,6 +51,8 @@ export interface Process {
   /** Returns the limit on open files, or infinity if it is unknown. */
   openFilesMax?(): number;
   env(name: string): string | undefined;
+  /** Starts a program without a shell, which may outlive this process. It gets the environment without the variables `QUOLITE_…`. */
+  launch(program: string, args: readonly string[]): Promise<Outcome<null>>;
   /** Makes a path absolute. The result has forward slashes on Windows too: `C:/data`, `//server/share/data`. */
   resolvePath(path: string): string;
   /**

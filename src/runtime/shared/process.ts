@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import fs from "node:fs";
 import process from "node:process";
-import { withSlashes } from "../../core/base/mod.ts";
+import { done, failed, type Outcome, withSlashes } from "../../core/base/mod.ts";
 import { goName, interfacesOf, openFilesMax, type Process, programNamed } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { files } from "./files.ts";
@@ -24,6 +24,18 @@ export interface ProcessQuirks extends Partial<Process> {
 }
 
 const isWindows = process.platform === "win32";
+
+function launch(program: string, args: readonly string[]): Promise<Outcome<null>> {
+  const { spawn } = process.getBuiltinModule("node:child_process");
+  // These variables may hold a token or the cluster key.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUOLITE_")));
+  return new Promise((resolve) => {
+    spawn(program, args, { env, detached: true, stdio: "ignore" })
+      .once("spawn", () => resolve(done(null)))
+      .once("error", ({ message }) => resolve(failed(message)))
+      .unref();
+  });
+}
 
 export function createProcess({
   wasmFile,
@@ -49,6 +61,7 @@ export function createProcess({
     machineMemoryBytes: os.totalmem(),
     ...(process.platform === "linux" && { openFilesMax: () => openFilesMax(files) }),
     env: (name) => process.env[name],
+    launch,
     resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), goName(process.platform)),
     ...createLocks(bindSocket),
     ...streams,

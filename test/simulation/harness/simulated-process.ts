@@ -277,6 +277,7 @@ export class SimulatedProcess {
       memory: () => ({ residentBytes: Math.floor(this.#sim.nowMs) * 1e5, heapUsedBytes: 0, heapTotalBytes: 0 }),
       cpuMs: () => Math.floor(this.#sim.nowMs / 5_000) * 100,
       authorities: async () => "",
+      launch: async () => ({ ok: false, error: "the simulator starts no programs" }),
       certificateExpiriesMs: () => [],
       threadUsage: () => [],
       nodeBuffer: (text) => text,

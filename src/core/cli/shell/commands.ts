@@ -1,6 +1,7 @@
 import { nearest } from "../../base/mod.ts";
 import { errorTextOf } from "../../client/protocol/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
+import { consoleUrl } from "./browser.ts";
 import { type Command, confirm, dumpArguments, jsonBody, needed, unquoted, userSchema } from "./command.ts";
 import { isLooseDump } from "./dump-statements.ts";
 import { incompleteError } from "./loaded-files.ts";
@@ -152,6 +153,16 @@ async function dumpSystem(session: Session, file: string): Promise<void> {
     }
   }
   saveText(openOutput(session, file, "replace"), text);
+}
+
+async function openConsole(session: Session, argument: string): Promise<void> {
+  if (argument !== "") throw new CommandError(".web takes no arguments");
+  // Afterwards the client's host is one that answers.
+  await askFor(session, { method: "GET", path: "console/" });
+  const url = consoleUrl(session.client.urlOf("console/"), session.client.database);
+  session.say(`Opening the ${session.environment.isRqlite ? "rqlite " : ""}web console at ${url}`);
+  const opened = await session.environment.openBrowser(url);
+  if (!opened.ok) session.say(`Could not open a browser: ${opened.error}`);
 }
 
 const levelOf = ({ settings }: Session): string => settings.consistency ?? "linearizable";
@@ -333,6 +344,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     run: rowsOf(`SELECT name FROM ${userSchema} WHERE type='table' ORDER BY name`),
   },
   timer: switchOf("timer", "Show how long statements take"),
+  web: { sentence: "Open the node's console in a browser", run: openConsole },
 };
 
 const abbreviable = ["headers", "indexes", "nullvalue", "schema", "separator", "tables", "width"];

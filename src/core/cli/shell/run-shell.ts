@@ -3,6 +3,7 @@ import { type ClientTls, FileError, type RuntimePorts } from "../../ports/mod.ts
 import { codeOf } from "../../sql/words/mod.ts";
 import { readTls, readToken } from "../connection/mod.ts";
 import { ApiClient, NoResponseError } from "./api-client.ts";
+import { openBrowser } from "./browser.ts";
 import { runFile, runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
 import { useDatabase } from "./database-commands.ts";
@@ -96,6 +97,7 @@ async function converse(
     },
     printAside: isScript ? (text) => system.writeError(text) : null,
     window: () => (terminal.isInteractive ? terminal.window() : null),
+    openBrowser: (url) => openBrowser(system, url),
     async confirms(question) {
       if (!isPerson) return true;
       const prompt = `${question} [y/N] `;

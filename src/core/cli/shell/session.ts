@@ -1,3 +1,4 @@
+import type { Outcome } from "../../base/mod.ts";
 import { explainedText } from "../../client/protocol/mod.ts";
 import {
   type Clock,
@@ -47,6 +48,7 @@ interface ShellEnvironment {
   window(): WindowSize | null;
   /** Asks the person who types. Scripts are not asked, and always agree. */
   confirms(question: string): Promise<boolean>;
+  openBrowser(url: string): Promise<Outcome<null>>;
 }
 
 /** Settings that dot commands change. */

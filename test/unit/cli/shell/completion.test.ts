@@ -44,6 +44,7 @@ function completionOf(os = "linux", isRqlite = true): Completion {
       print: () => undefined,
       printAside: null,
       window: () => null,
+      openBrowser: async () => ({ ok: true, value: null }),
       confirms: async () => true,
     }),
   );
