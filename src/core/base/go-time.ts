@@ -60,6 +60,17 @@ function decimal(value: bigint, scale: bigint): string {
 /** Formats a duration in Go's notation: `1m2.5s`. */
 export const goDuration = (timeMs: number): string => formatGoDuration(BigInt(Math.round(timeMs * 1e6)));
 
+const rfc3339 = /^(\d{4}-\d\d-(\d\d))T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z|[-+]\d\d:\d\d)$/;
+
+/** Parses a time in RFC 3339. Returns Unix time in whole milliseconds, or null if the text is no such time. */
+export function parseGoTime(text: string): number | null {
+  const [, date, day] = rfc3339.exec(text) ?? [];
+  const timeMs = Date.parse(text);
+  // `Date` rolls the 31st of a short month over into the next month.
+  const isDay = new Date(`${date}T00:00:00Z`).getUTCDate() === Number(day);
+  return isDay && Number.isFinite(timeMs) ? timeMs : null;
+}
+
 /** Formats a Unix time in RFC 3339, in UTC. 0 means never, and gives Go's zero time. */
 export const goTime = (timeMs: number): string =>
   timeMs === 0 ? "0001-01-01T00:00:00Z" : new Date(timeMs).toISOString().replace(/\.?0*Z$/, "Z");

@@ -50,7 +50,7 @@ export {
   makeRoomFor,
   sqliteSizes,
 } from "./garbage.ts";
-export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
+export { formatGoDuration, goDuration, goTime, parseGoDuration, parseGoTime } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
 export {
   type LogFields,

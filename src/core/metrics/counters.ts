@@ -94,6 +94,8 @@ export const counterNames = {
     "executions",
     "leader_not_found",
     "loads",
+    "num_metrics_metadata",
+    "num_metrics_samples",
     "num_readyz",
     "num_status",
     "queries",

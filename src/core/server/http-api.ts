@@ -26,6 +26,7 @@ import { Guests, type HubServices } from "./guests/mod.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
+import { nodeMetrics, Sampler } from "./samples/mod.ts";
 import {
   type ApiSettings,
   BusyPoll,
@@ -90,7 +91,18 @@ export interface ClientListener {
   createGuests(services: HubServices, hasher: Hasher): Guests;
 }
 
-export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
+/** Creates the API, and begins to sample the metrics, which only the API reports. */
+export function createHttpApi(options: HttpApiOptions): App {
+  const { ports, config, monitoring } = options;
+  const samples = new Sampler({
+    clock: ports.clock,
+    timers: ports.timers,
+    node: { startedMs: monitoring.startedMs, hasWebhook: config.webhook !== null },
+    metrics: nodeMetrics(monitoring, ports.process),
+    refresh: () => monitoring.count(),
+  });
+  return createApp(options.service, { ...httpConfig(options), samples });
+}
 
 function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {
   const { httpAddress, httpAdvertised } = config;

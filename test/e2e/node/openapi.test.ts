@@ -26,7 +26,19 @@ interface Options {
 }
 
 const ndjson = { Accept: "application/x-ndjson" };
-const permissions = ["query", "execute", "backup", "load", "snapshot", "remove", "status", "ready", "leader-ops", "ui"];
+const permissions = [
+  "query",
+  "execute",
+  "backup",
+  "load",
+  "snapshot",
+  "optimize",
+  "remove",
+  "status",
+  "ready",
+  "leader-ops",
+  "ui",
+];
 const users = [
   { username: "all", password: "secret", perms: ["all"] },
   { username: "ada", password: "secret", perms: ["ui", "query"], db: "acme" },
@@ -104,6 +116,8 @@ async function runStatements(api: DescribedClient): Promise<void> {
   await api.call("execute", "", { body: "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT, age INTEGER)" });
   await api.call("execute", "transaction&strict&timings&pretty&raft_index&db_timeout=1m&timeout=1m");
   await api.call("execute", "queue&wait&noleader");
+  await api.call("execute", "errors=v2", { body: ["nonsense"] });
+  await api.call("optimize", "limit=0");
   await api.call("execute", "", { body: ["nonsense", "INSERT INTO foo(name) VALUES('x') RETURNING *"] });
   await api.call("execute", "", { body: {}, status: 400 });
   await api.call("execute", "db=missing", { status: 404 });
@@ -242,6 +256,8 @@ async function runOthers(api: DescribedClient): Promise<void> {
   await api.call("createNamespace", "", { path: "globex/create", body: {} });
   await api.call("dropNamespace", "", { path: "globex" });
   await api.call("getStatus", "key=os.pid");
+  await api.call("getSamples", "since=2020-01-01T00:00:00Z");
+  await api.call("getSamples", "at=2020-01-01T00:00:00Z", { status: 404 });
   await api.call("getReadiness", "sync&retries=1");
   await api.call("getProfile", "seconds=0.01", { path: "profile" });
   await api.call("getProfile", "", { path: "cmdline" });

@@ -3,6 +3,7 @@ import type { Authorizer, FindUser, Revocations } from "../../auth/mod.ts";
 import type { LogFields, ProcessMemory } from "../../base/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { Clock, Entropy, FileHandle, Gunzip, Timers } from "../../ports/mod.ts";
+import type { MetricSamples } from "./metric-samples.ts";
 
 /** An entry of the request log. */
 export interface AnsweredRequest {
@@ -64,6 +65,8 @@ export interface HttpConfig {
   readonly metrics: Metrics;
   /** The content of `/metrics`. The API adds the duration of requests. */
   readonly registry: Registry;
+  /** The content of `/metrics/samples`. Serving threads have no such route. */
+  readonly samples?: MetricSamples;
   /** Called for every request when its response begins. Null if request logging is off. */
   readonly answered: ((about: AnsweredRequest) => void) | null;
   /** Called for every request to an audited route. Serving threads have no such routes. */

@@ -27,6 +27,7 @@ export { parseJson } from "./json-body.ts";
 export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./json-text.ts";
 export { licenseText } from "./license-text.ts";
 export type { Logins } from "./logins.ts";
+export type { MetricDefinition, MetricSample, MetricSamples } from "./metric-samples.ts";
 export { isForOneDatabase, misdirection } from "./namespaces.ts";
 export { nodeStruct } from "./node-report.ts";
 export type { Page } from "./page-guard.ts";

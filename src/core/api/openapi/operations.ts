@@ -334,6 +334,13 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
         takes: ["db", "limit.optimize", "db_timeout", "redirect"],
       },
     ),
+    "GET /metrics/samples": op("getSamples", "Get the last half hour of metrics", json("MetricSamples"), {
+      takes: ["at", "since.samples", "pretty"],
+      also: { 404: text },
+    }),
+    "GET /metrics/metadata": op("getMetricMetadata", "Describe the sampled metrics", json("MetricMetadata"), {
+      takes: ["pretty"],
+    }),
     "POST /snapshot": op("snapshot", "Write a checkpoint now", empty, { also: { 204: empty } }),
     "POST /reap": op("reap", "Write a checkpoint now, and count what it replaces", json("Reaping")),
     "GET /licenses": op("getLicenses", "Get the licenses of quolite and of the packages in it", text),

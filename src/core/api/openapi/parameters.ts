@@ -1,7 +1,7 @@
 /** Parameters of URLs and headers. A key is the parameter's name, with a suffix where one name has several meanings. */
 import { type JsonObject, protocolTexts, resultLimitMax } from "../../base/mod.ts";
 import { statementSorts } from "../../sql/statistics/mod.ts";
-import { boolean, choice, databaseName, integer, listOf, number, type Schema, string } from "./schemas.ts";
+import { boolean, choice, databaseName, integer, listOf, number, type Schema, string, time } from "./schemas.ts";
 
 const query = (schema: Schema, description: string): JsonObject => ({ in: "query", description, schema });
 const needed = (parameter: JsonObject): JsonObject => ({ ...parameter, required: true });
@@ -147,6 +147,9 @@ export const parameters = {
   prefix: query(prefix, "Only names that begin with this text."),
   after: query(prefix, "The `next` of the previous page."),
   limit: query(upTo(10_000), "The length of a page; 1,000 by default."),
+
+  at: query(time, "Only the newest sample at or before this time. It excludes `since`."),
+  "since.samples": query(time, "Only the samples after this time."),
 
   "id.activity": inPath({ ...string, minLength: 1 }, "An `id` from `GET /activity`."),
   "db.workload": query(databaseName, "Only this named database. If omitted, all databases."),

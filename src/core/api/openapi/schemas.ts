@@ -10,6 +10,7 @@ export const string: Schema = { type: "string" };
 export const integer: Schema = { type: "integer", format: "int64" };
 export const number: Schema = { type: "number" };
 export const boolean: Schema = { type: "boolean" };
+export const time: Schema = { ...string, format: "date-time" };
 export const databaseName: Schema = { ...string, pattern: "^[a-z0-9_-]{1,64}$" };
 
 export const ref = (name: string): Schema => ({ $ref: `#/components/schemas/${name}` });
@@ -182,6 +183,19 @@ const administration: Members = {
   Erasure: object({ erased: boolean }),
   Reaping: object({ snapshots_reaped: integer, wals_checkpointed: integer }),
   Status: described(anyOf(mapOf(true), listOf({}), ...scalars), "Sections that vary by release, or the part at `key`."),
+  MetricSamples: object({
+    id: string,
+    start_time: time,
+    time,
+    collection_interval: string,
+    cdc_enabled: boolean,
+    values: listOf(ref("MetricSample")),
+  }),
+  MetricSample: object(
+    { timestamp: time, values: described(mapOf(mapOf(anyOf(number, string))), "By namespace and name.") },
+    { errors: described(mapOf(string), "Why a namespace is missing.") },
+  ),
+  MetricMetadata: mapOf(mapOf(object({ type: choice("counter", "gauge", "info"), unit: string, description: string }))),
   Login: anyOf(object({ user: string, password: string }), object({ token: string })),
   NodeId: closed(object({ id: string })),
   Nodes: anyOf(object({ nodes: listOf(ref("Node")) }), mapOf(ref("Node"))),

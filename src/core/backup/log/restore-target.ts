@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, type Outcome, parseGoTime } from "../../base/mod.ts";
 import { parseTxid, type Txid, txidText } from "../../storage/ltx/mod.ts";
 
 /** The state of a replica that is to be restored. */
@@ -22,10 +22,8 @@ export function parseRestoreTarget(text: string): Outcome<RestoreTarget> {
   const txid = parseTxid(text);
   if (txid !== null) return done({ type: "txid", txid });
   const [, year, month, day, clock, hours = "+00", minutes = "00"] = time.exec(text) ?? [];
-  const timeMs = Date.parse(`${year}-${month}-${day}T${clock}${hours}:${minutes}`);
-  // `Date` rolls the 31st of a short month over into the next month.
-  const isDay = new Date(Date.UTC(Number(year), Number(month) - 1, Number(day))).getUTCDate() === Number(day);
-  if (isDay && Number.isFinite(timeMs)) return done({ type: "time", timeMs });
+  const timeMs = parseGoTime(`${year}-${month}-${day}T${clock}${hours}:${minutes}`);
+  if (timeMs !== null) return done({ type: "time", timeMs });
   if (time.test(`${text}Z`)) return failed(`expected a time zone after "${text}", such as Z or +01`);
   return failed(`expected a time like 2026-01-31T09:30:00Z or a TXID of 16 hexadecimal digits, found "${text}"`);
 }

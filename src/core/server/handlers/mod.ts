@@ -8,4 +8,5 @@ export { NodeErasure } from "./node-erasure.ts";
 export { NodeProbes } from "./node-probes.ts";
 export { PeerService } from "./peer-service.ts";
 export type { VacuumTimes } from "./status-report.ts";
+export { stateNames } from "./store-report.ts";
 export { Subscriptions } from "./subscriptions.ts";

@@ -45,7 +45,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
           ["suffrage", voter ? "voter" : "nonvoter"],
         ]),
     ),
-    open: {},
+    open: true,
     raft: raftReport(config, host, sizes),
     ready: hasBegun && host.cluster.leaderMember !== null,
     reap_read_only_timeout: goDuration(config.reapReadOnlyTimeoutMs),
@@ -64,7 +64,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, has
   };
 }
 
-const stateNames: Readonly<Record<RoleName, string>> = {
+export const stateNames: Readonly<Record<RoleName, string>> = {
   follower: "Follower",
   "pre-candidate": "Candidate",
   candidate: "Candidate",

@@ -84,6 +84,7 @@ export class Monitoring {
   readonly metrics: Metrics = createMetrics();
   readonly registry = new Registry();
   readonly certificates: CertificateExpiry;
+  readonly startedMs: number;
   readonly #ports: RuntimePorts;
   readonly #node: MeasuredNode;
   readonly #push: OtlpPush | null;
@@ -94,6 +95,7 @@ export class Monitoring {
     const { otlp } = config;
     this.#ports = ports;
     this.#node = node;
+    this.startedMs = startedMs;
     this.certificates = new CertificateExpiry(registry, ports, log);
     addProcessGauges(registry, ports.process, startedMs);
     registry.gauge("quolite_clock_seconds", "The node's clock, in Unix time", () => ports.clock.nowMs() / 1000);
@@ -108,14 +110,25 @@ export class Monitoring {
     new LoopLag(this.registry, this.#ports).watch();
   }
 
+  /** Returns null until the store is open. */
+  get host(): NodeHost | null {
+    return this.#node.host();
+  }
+
+  /** Updates the counters, and the sizes of the files. Measuring those starts the background thread and its deferred writes. */
   async measure(): Promise<void> {
+    await this.count();
+    await this.host?.sizes.current();
+  }
+
+  /** Updates the counters that are kept elsewhere, without touching the disk. */
+  async count(): Promise<void> {
     await this.#node.collect();
-    const host = this.#node.host();
+    const { host } = this;
     if (host === null) return;
     const { accepted, refused } = host.network.stats;
     this.metrics.mux.num_connections_handled = accepted;
     this.metrics.cluster.num_conn_rejected = refused;
-    await host.sizes.current();
   }
 
   /** Starts the push if it is configured. An error is fatal. */

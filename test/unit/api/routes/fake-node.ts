@@ -124,6 +124,7 @@ export class FakeNode {
       timers: { after: () => () => undefined, soon: (run) => void setImmediate(run) },
       metrics: this.metrics,
       registry: this.registry,
+      samples: { node: { startedMs: 1, hasWebhook: false }, intervalMs: 10_000, metrics: [], retained: async () => [] },
       answered: (request) => this.logged.push(request),
       notice: (text) => this.notices.push(text),
       failed: (error) => this.failures.push(error),

@@ -54,6 +54,20 @@ const rows: readonly Row[] = [
   { path: "/debug/pprof/%68eap", methods: everyMethod, permissions: ["all"], earlyType: null },
   { path: "/debug/pprof/heap/", methods: everyMethod, permissions: ["status"], earlyType: null, status: 404 },
   { path: "/metrics", methods: ["GET"], permissions: ["status"], earlyType: text },
+  {
+    path: "/metrics/samples",
+    methods: ["GET"],
+    permissions: ["status"],
+    earlyType: json,
+    counter: "num_metrics_samples",
+  },
+  {
+    path: "/metrics/metadata",
+    methods: ["GET"],
+    permissions: ["status"],
+    earlyType: json,
+    counter: "num_metrics_metadata",
+  },
 ];
 
 /** Paths that look like routes but are none: longer ones, other cases, endpoints of old rqlite versions. */
