@@ -1,11 +1,10 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useRef } from "preact/hooks";
 import type { Row } from "../../core/tabular/writing/mod.ts";
 import type { Result } from "../client/statements.ts";
 import { decimalsOf } from "../grid/layout.ts";
 import { Button, Empty } from "../parts/controls.tsx";
-import { useSize } from "../parts/hooks.ts";
+import { Plot } from "../parts/plot.tsx";
 import { counted, lineOf } from "../parts/wording.ts";
 import { measuresOf, numberOf, placesOf, ticksFor } from "./series.ts";
 
@@ -56,10 +55,7 @@ function Bars(props: Props): VNode {
 }
 
 function Line(props: Props & { readonly places: readonly number[] }): VNode {
-  const box = useRef<HTMLDivElement>(null);
-  const { width, height } = useSize(box);
-  const pointedPx = useSignal<number | null>(null);
-  const given = props.rows
+  const points = props.rows
     .map((row, at) => ({
       name: lineOf(row[0] ?? null, 24),
       place: props.places[at] ?? 0,
@@ -67,72 +63,7 @@ function Line(props: Props & { readonly places: readonly number[] }): VNode {
     }))
     .filter(({ value }) => !Number.isNaN(value))
     .sort((a, b) => a.place - b.place);
-  const ticks = ticksFor(given.map(({ value }) => value));
-  const tickTexts = ticks.map((tick) => tick.toLocaleString("en", { maximumFractionDigits: 8 }));
-  const [low = 0, high = 1, first = 0, last = 1] = [ticks[0], ticks.at(-1), given[0]?.place, given.at(-1)?.place];
-  // Names stand in the middle below their points.
-  const namePx = 7 * Math.max(...given.map(({ name }) => name.length));
-  const [left, right, top, bottom] = [
-    Math.max(namePx / 2, ...tickTexts.map(({ length }) => 12 + 8 * length)),
-    width - 4 - namePx / 2,
-    28,
-    height - 28,
-  ];
-  const y = (value: number): number => bottom - ((bottom - top) * (value - low)) / (high - low);
-  const points = given.map((point) => ({
-    ...point,
-    x: left + ((right - left) * (point.place - first)) / (last - first || 1),
-  }));
-  const nearest = (x: number) =>
-    points.reduce((best, point) => (best && Math.abs(best.x - x) <= Math.abs(point.x - x) ? best : point), points[0]);
-  let freePx = 0;
-  const named = points.filter(({ x }) => {
-    if (x < freePx) return false;
-    freePx = x + Math.max(namePx + 24, 96);
-    return true;
-  });
-  const pointed = pointedPx.value === null ? undefined : nearest(pointedPx.value);
-  const point = (x: number | null): void => {
-    pointedPx.value = x;
-  };
-  return (
-    <div
-      ref={box}
-      class="plot"
-      onPointerMove={({ clientX, currentTarget }) => point(clientX - currentTarget.getBoundingClientRect().left)}
-      onPointerLeave={() => point(null)}
-    >
-      {width > 0 && (
-        <svg width={width} height={height} role="img" aria-label={props.label}>
-          {ticks.map((tick, at) => (
-            <g key={tick}>
-              <line class="rule" x1={left} x2={right} y1={y(tick)} y2={y(tick)} />
-              <text x={left - 10} y={y(tick) + 4} text-anchor="end">
-                {tickTexts[at]}
-              </text>
-            </g>
-          ))}
-          {named.map(({ name, x }, at) => (
-            <text key={at} x={x} y={height - 8} text-anchor="middle">
-              {name}
-            </text>
-          ))}
-          <polyline
-            class="line"
-            points={points.map(({ x, value }) => `${x.toFixed(1)},${y(value).toFixed(1)}`).join(" ")}
-          />
-          {pointed && (
-            <>
-              <circle cx={pointed.x} cy={y(pointed.value)} r={4} />
-              <text class="pointed" x={pointed.x} y={14} text-anchor={pointed.x < width / 2 ? "start" : "end"}>
-                {pointed.name}: {formatOf(props)(pointed.value)}
-              </text>
-            </>
-          )}
-        </svg>
-      )}
-    </div>
-  );
+  return <Plot label={props.label} pieces={[points]} axis={points} format={formatOf(props)} />;
 }
 
 /** One column of numbers over the first column: bars for names, and a line for times and ordered numbers. */

@@ -16,7 +16,6 @@ export interface Member {
   readonly version: string | null;
   readonly index: number | null;
   readonly lag: number | null;
-  readonly writes: number | null;
   readonly database_bytes: number | null;
   readonly memory_bytes: number | null;
   readonly started_at: number | null;
@@ -39,17 +38,9 @@ export interface Cluster {
   readonly events: readonly ClusterEvent[];
 }
 
-/** Number of the writes of all members since the page began to count them, at a time of the page's clock. */
-export interface Sample {
-  readonly timeMs: number;
-  readonly writes: number;
-}
-
-export const historyMs = 120_000;
 const answerTimeoutMs = 8000;
 
 export const cluster = signal<Cluster | null>(null);
-export const samples = signal<readonly Sample[]>([]);
 
 export const isUp = ({ role }: Member): boolean => role !== "unreachable";
 
@@ -71,14 +62,6 @@ function withLastEntry(member: Member, { nodes }: Cluster): Member {
 }
 
 function take(fresh: Cluster): void {
-  const old = new Map(cluster.peek()?.nodes.map(({ id, writes }) => [id, writes]));
-  const added = fresh.nodes.reduce(
-    (sum, { id, writes }) => sum + Math.max(0, (writes ?? 0) - (old.get(id) ?? writes ?? 0)),
-    0,
-  );
-  const timeMs = performance.now();
-  const recent = samples.peek().filter((sample) => sample.timeMs > timeMs - historyMs);
-  samples.value = [...recent, { timeMs, writes: (recent.at(-1)?.writes ?? 0) + (recent.length > 0 ? added : 0) }];
   cluster.value = { ...fresh, nodes: fresh.nodes.map((member) => withLastEntry(member, fresh)) };
   setMajority(fresh.leader !== null || spareVoters(fresh) >= 0);
   // A login belongs to one node.

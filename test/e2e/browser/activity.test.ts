@@ -116,4 +116,28 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.run(script, "Control+Shift+Enter");
     await tab.shows(".grid, .fault", "USING INDEX by_price");
   });
+
+  test("the console plots the node's samples, and breaks the lines at a gap and at a restart", async () => {
+    const { url } = await startNode("bun");
+    const tab = await open(`${url}/console/#cluster`);
+    const memory = tab.page.locator("figure", { hasText: "Memory" });
+    await tab.shows(memory, /^Memory in MB \d+.*started/);
+
+    const timeOf = (seconds: number): string => new Date(1000 * seconds).toISOString();
+    const serve = (startSeconds: number, seconds: readonly number[]): Promise<unknown> =>
+      tab.page.route("**/metrics/samples*", (route) => {
+        const since = new URL(route.request().url()).searchParams.get("since") ?? "";
+        const values = seconds
+          .map((at) => ({ timestamp: timeOf(at), values: { process: { resident_memory_bytes: at * 1e6 } } }))
+          .filter(({ timestamp }) => timestamp > since);
+        const time = timeOf(Math.max(...seconds));
+        return route.fulfill({ json: { id: "other", start_time: timeOf(startSeconds), time, values } });
+      });
+    await serve(0, [10, 20, 100, 110]);
+    await tab.shows(memory, "Memory in MB 110");
+    await serve(115, [120, 130]);
+    await tab.shows(memory, "Memory in MB 130");
+    expect([await memory.locator(".line").count(), await memory.locator(".mark").count()]).toEqual([3, 2]);
+    expect(await tab.violations()).toEqual([]);
+  });
 });

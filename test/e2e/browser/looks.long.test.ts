@@ -82,6 +82,7 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
   await look("changes");
   await tab.link("Cluster").click();
   await tab.shows(".events", "n1 stopped answering");
+  await tab.shows(".trends", "Memory");
   await look("cluster");
   await tab.drop("Labels.csv", "Labels 2026\nname;zip;share;founded\nBlue Note;01234;12,5;1939\nVerve;80331;7,25;\n");
   await tab.shows("dialog", "CREATE TABLE");
@@ -100,8 +101,8 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
   await look("no-majority");
 }
 
-/** Replaces times and durations with fixed strings, and hides the line that grows with time. */
-const stopClock = `for (const line of document.querySelectorAll(".rate svg > *")) line.style.display = "none";
+/** Replaces times and durations with fixed strings, and hides the plots that change with time. */
+const stopClock = `for (const plot of document.querySelectorAll(".trends :is(svg, b)")) plot.style.visibility = "hidden";
 for (const element of document.querySelectorAll("time, .count")) {
   for (const text of element.childNodes) if (text.data) text.data = text.data.replace(/^\\d\\d:.*/, "09:41:00").replace(/ in .*s$/, " in 4 ms");
 }`;
