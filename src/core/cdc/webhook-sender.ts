@@ -1,5 +1,6 @@
-import { messageOf } from "../base/mod.ts";
+import { done, failed, messageOf, type Outcome } from "../base/mod.ts";
 import {
+  type ClientTls,
   type Clock,
   delay,
   type HttpClient,
@@ -37,6 +38,12 @@ export const logModule = "cdc-service";
 /** Longer responses are truncated, which closes their connection. */
 const answerBytesMax = 64 * 1024;
 const confirmingStatuses: readonly number[] = [200, 202];
+/** After any other redirect a client sends a `GET`, whose success would acknowledge a batch that nobody has received. */
+const redirectStatuses: readonly number[] = [307, 308];
+/** The limit for one attempt, including its redirects, as in rqlite. */
+const requestsMax = 10;
+
+type Target = Pick<Extract<WebhookEndpoint, { type: "http" }>, "url" | "authorization" | "tls">;
 
 /** Sends batches to the receiver, and retries until it acknowledges them. */
 export class WebhookSender {
@@ -47,12 +54,16 @@ export class WebhookSender {
   readonly #ports: WebhookPorts;
   readonly #counters: WebhookCounters;
   readonly #link = new LinkHistory();
+  /** The TLS settings for other origins than the endpoint's. It is one object, so that their connections are reused. */
+  readonly #foreignTls: ClientTls | null;
 
   constructor(endpoint: WebhookEndpoint, retries: RetryPlan, ports: WebhookPorts, counters: WebhookCounters) {
     this.#endpoint = endpoint;
     this.#retries = retries;
     this.#ports = ports;
     this.#counters = counters;
+    const tls = endpoint.type === "http" ? endpoint.tls : null;
+    this.#foreignTls = tls && { ...tls, cert: null, key: null, serverName: null };
   }
 
   /**
@@ -95,25 +106,56 @@ export class WebhookSender {
       return (await this.#ports.sendOut(`${new TextDecoder().decode(body)}\n`, ending))
         ? null
         : "the standard output is not being read";
-    const { url, authorization, tls } = endpoint;
-    const headers = {
-      "Content-Type": "application/json",
-      ...(authorization === null ? {} : { Authorization: authorization }),
-    };
-    const post = async ({ signal: limit, sent }: TransferWatch): Promise<string | null> => {
-      const request = { method: "POST", url, headers, body, tls, usesProxy: true, sent };
-      const response = await this.#ports.httpClient.request(request, AbortSignal.any([limit, ending]));
-      // Only the status matters. The body is read so that the connection can be reused.
-      await readResponse(response, answerBytesMax).catch(() => undefined);
-      const { status, statusText } = response;
-      return confirmingStatuses.includes(status)
-        ? null
-        : `the response has the status ${status} ${statusText}`.trimEnd();
-    };
+    const post = ({ signal, sent }: TransferWatch): Promise<string | null> =>
+      this.#post(endpoint, body, sent, AbortSignal.any([signal, ending]));
     try {
       return await withTransferTimeout(this.#ports, this.#retries.timeout, post, isLast ? undefined : this.#link);
     } catch (error) {
       return messageOf(error);
     }
+  }
+
+  /** Follows redirects. Returns the reason of a failure, or null. */
+  async #post(
+    endpoint: Target,
+    body: Uint8Array<ArrayBuffer>,
+    sent: TransferWatch["sent"],
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    let target = endpoint;
+    for (let requests = 0; requests < requestsMax; requests++) {
+      const { url, authorization, tls } = target;
+      const headers = {
+        "Content-Type": "application/json",
+        ...(authorization === null ? {} : { Authorization: authorization }),
+      };
+      const request = { method: "POST", url, headers, body, tls, usesProxy: true, sent };
+      const response = await this.#ports.httpClient.request(request, signal);
+      // The body is read only so that the connection can be reused.
+      await readResponse(response, answerBytesMax).catch(() => undefined);
+      const { status, statusText } = response;
+      if (confirmingStatuses.includes(status)) return null;
+      const fault = `the response has the status ${status} ${statusText}`.trimEnd();
+      const location = response.headers.get("location");
+      if (location === undefined || status < 300 || status >= 400) return fault;
+      const next = this.#redirected(target, status, location);
+      if (!next.ok) return `${fault}, but ${next.error}: configure the final URL`;
+      target = next.value;
+    }
+    return `stopped after ${requestsMax} redirects: configure the final URL`;
+  }
+
+  /** Credentials stay behind once a redirect leaves the origin. Errors don't quote the location, which may contain a secret. */
+  #redirected(from: Target, status: number, location: string): Outcome<Target> {
+    if (!redirectStatuses.includes(status)) return failed("only the redirects 307 and 308 keep the request's body");
+    const before = new URL(from.url);
+    const after = URL.parse(location, from.url);
+    if (after === null || !/^https?:$/.test(after.protocol)) return failed("its location is not an HTTP or HTTPS URL");
+    if (before.protocol === "https:" && after.protocol === "http:")
+      return failed(`changes would go to ${after.origin} without encryption`);
+    const url = `${after.origin}${after.pathname}${after.search}`;
+    return done(
+      after.origin === before.origin ? { ...from, url } : { url, authorization: null, tls: this.#foreignTls },
+    );
   }
 }
