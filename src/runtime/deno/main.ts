@@ -1,6 +1,8 @@
+import { completeProxyVariables } from "../shared/proxy-settings.ts";
 import { restartIfSmall } from "./small-memory.ts";
 
 restartIfSmall();
+completeProxyVariables();
 // Imported late, so that the first thread starts and SQLite compiles while the rest is loading.
 const { ports } = await import("./ports.ts");
 ports.workers.prepare();

@@ -366,9 +366,10 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       assert.equal((await arrival(unspecified, {}, never, client)).method, "GET");
       const exempting = clientWith({ proxyEnv: { ...environment, NO_PROXY: "0.0.0.0" } });
       assert.equal((await arrival(unspecified, through, never, exempting)).method, "GET");
-      const schemeless = clientWith({ proxyEnv: { HTTP_PROXY: `127.0.0.1:${ports.proxy}` } });
-      if ("Deno" in globalThis) await assert.rejects(ask(unspecified, through, never, schemeless), /Invalid proxy URL/);
-      else assert.equal((await arrival(unspecified, through, never, schemeless)).method, "GET");
+      for (const HTTP_PROXY of [`localhost:${ports.proxy}`, `ada:secret@127.0.0.1:${ports.proxy}`]) {
+        const schemeless = clientWith({ proxyEnv: { HTTP_PROXY } });
+        assert.equal(await textOf(await ask(unspecified, through, never, schemeless)), "by the proxy");
+      }
     },
   };
 }
