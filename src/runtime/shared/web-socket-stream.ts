@@ -27,6 +27,8 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
   readonly #socket: WebSocket;
   readonly #connection: Duplex;
   #isPonging = false;
+  /** The payload of the newest ping that has no pong yet. */
+  #unansweredPing: Uint8Array | null = null;
   #emptyFrames = 0;
 
   /** `connection` is the TCP or TLS socket that carries the WebSocket. */
@@ -45,7 +47,10 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
       }
     });
     for (const event of ["ping", "pong"]) socket.on(event, () => this.#countEmpty());
-    socket.on("ping", (payload) => this.#pong(payload));
+    socket.on("ping", (payload) => {
+      this.#unansweredPing = new Uint8Array(payload);
+      this.#pong();
+    });
     socket.on("error", (error) => this.#fail(error));
     socket.on("close", () => this.emit("close"));
   }
@@ -94,12 +99,15 @@ export class WebSocketStream extends EventEmitter implements ByteStream {
     if (this.#emptyFrames++ === piecesMax) this.#fail(new Error(`more than ${piecesMax} frames in a row without data`));
   }
 
-  /** Skips pings while a pong is unsent, so that pongs don't pile up for a peer that never reads. */
-  #pong(payload: Buffer): void {
-    if (this.#isPonging) return;
+  /** Sends one pong at a time, so that they don't pile up for a peer that never reads. RFC 6455 allows skipping all pings but the newest. */
+  #pong(): void {
+    const payload = this.#unansweredPing;
+    if (this.#isPonging || payload === null) return;
     this.#isPonging = true;
-    this.#socket.pong(new Uint8Array(payload), undefined, () => {
+    this.#unansweredPing = null;
+    this.#socket.pong(payload, undefined, () => {
       this.#isPonging = false;
+      this.#pong();
     });
   }
 

@@ -192,18 +192,18 @@ const hubCases = (ports: RuntimePorts): Cases => ({
       addresses.push((await raw(`X-Forwarded-For: ${value}\r\n`))[1].socket.remoteAddress);
     assert.deepEqual(addresses, ["192.0.2.7 via 127.0.0.1", "2001:db8::1 via 127.0.0.1", "127.0.0.1"]);
   },
-  "a hub queues one pong for a guest that doesn't read, and ends a flood of pings": async () => {
+  "a hub answers the first and the newest ping of a guest that doesn't read, and ends a flood of pings": async () => {
     const [socket, hub] = await (await openHub(ports, "plain")).raw();
     hub.socket.send(new Uint8Array(floodBytes));
-    socket.write((ping + oneByte).repeat(2_000), "latin1");
+    socket.write((ping + oneByte).repeat(1_999) + ping.replace("p", "q") + oneByte, "latin1");
     await until(() => hub.receivedBytes === 2_000);
     hub.say("end");
     let tail = "";
     socket.on("data", (bytes: Buffer) => {
-      tail = (tail + bytes.subarray(-9).toString("latin1")).slice(-9);
+      tail = (tail + bytes.subarray(-12).toString("latin1")).slice(-12);
     });
-    await until(() => tail.endsWith("end"));
-    assert.equal(tail, "\0\x8a\x01p\x82\x03end");
+    await until(() => tail.endsWith("q"));
+    assert.equal(tail, "\0\x8a\x01p\x82\x03end\x8a\x01q");
     socket.write(ping.repeat(2_000), "latin1");
     await endsWith(hub, /without data/);
   },
@@ -313,9 +313,8 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     assert.equal(await waiting.reason(), null);
     // Deno hides its connection to a proxy until the proxy has responded.
     if (!("Deno" in globalThis)) await until(() => silent.destroyed);
-    // Only Deno rejects a proxy without a scheme.
     process.env.HTTPS_PROXY = denying;
-    if (!("Deno" in globalThis)) await opened(dial(ports, url));
+    await endsWith(dial(ports, url), /407/);
     process.env.NO_PROXY = "127.0.0.1";
     await opened(dialVia(denying));
   },
