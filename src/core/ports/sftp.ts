@@ -10,12 +10,14 @@ export interface SftpLogin {
   readonly user: string;
   /** Null: none. */
   readonly password: string | null;
-  /** Texts of private keys, in OpenSSH's format or PEM. They are tried in this order. */
-  readonly keys: readonly string[];
+  /** Files that should hold a private key, in OpenSSH's format or PEM. They are tried in this order. */
+  readonly keys: readonly { readonly path: string; readonly text: string }[];
+  /** Why other key files can't be used. A login that fails reports these. */
+  readonly keyFaults: readonly string[];
   /** Path of an agent's socket, which has more keys. Null: none. */
   readonly agent: string | null;
-  /** Types of host keys that the server should prefer, such as `ssh-ed25519`. */
-  readonly hostKeyTypes: readonly string[];
+  /** Types of host keys that the server should prefer, such as `ssh-ed25519`. Null if the type is unknown, so that each must be tried. */
+  readonly hostKeyTypes: readonly string[] | null;
   /** Returns null if the key is the server's. Otherwise the connection fails with this message. */
   checkHostKey(key: ReceivedHostKey): string | null;
 }

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { createHash } from "node:crypto";
+import { createHash, createPrivateKey } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import ssh2 from "ssh2";
 import { type SftpEntry, SftpError, type SftpFile, type SftpLogin, type SftpSession } from "../../core/ports/mod.ts";
@@ -26,7 +26,60 @@ const hostKeyAlgorithms: Readonly<Record<string, ssh2.ServerHostKeyAlgorithm[]>>
 };
 const flags = { read: 1, write: 2, create: 2 | 8 } as const;
 
-export async function connectSftp(login: SftpLogin): Promise<SftpSession> {
+/** The type of host key that was last trusted, by address. Servers penalize connections that end before the login. */
+const trustedTypes = new Map<string, string>();
+
+/** A server shows one host key on each connection. If the expected type is unknown, this reconnects until the server has no other to show. */
+export async function connectSftp(given: SftpLogin): Promise<SftpSession> {
+  const address = addressText(given.host, given.port);
+  const login = withUsableKeys(given);
+  const types = login.hostKeyTypes ?? [trustedTypes.get(address) ?? "", ...Object.keys(hostKeyAlgorithms)];
+  const refusedTypes = new Set<string>();
+  for (;;) {
+    const refusedBefore = refusedTypes.size;
+    const checkHostKey: SftpLogin["checkHostKey"] = (key) => {
+      const refusal = login.checkHostKey(key);
+      if (refusal === null) trustedTypes.set(address, key.type);
+      else if (types.includes(key.type)) refusedTypes.add(key.type);
+      return refusal;
+    };
+    try {
+      return await connectOnce({ ...login, checkHostKey }, new Set(types).difference(refusedTypes));
+    } catch (error) {
+      if (login.hostKeyTypes !== null || refusedTypes.size === refusedBefore) throw error;
+    }
+  }
+}
+
+/** ssh2 would silently skip a key that it can't parse. Throws if that leaves no way to log in. */
+function withUsableKeys(login: SftpLogin): SftpLogin {
+  const keys: SftpLogin["keys"][number][] = [];
+  const keyFaults = [...login.keyFaults];
+  for (const { path, text: stored } of login.keys) {
+    const text = withoutPkcs8(stored);
+    const key = ssh2.utils.parseKey(text);
+    if ("isPrivateKey" in key && key.isPrivateKey()) keys.push({ path, text });
+    else
+      keyFaults.push(
+        `can't read the key ${path}: expected a private key in OpenSSH's format, or an RSA or ECDSA key in PEM, found ${"isPrivateKey" in key ? "a public key" : "something else"}`,
+      );
+  }
+  if (keys.length === 0 && login.password === null && login.agent === null)
+    throw new SftpError("untrusted", keyFaults.join("; "));
+  return { ...login, keys, keyFaults };
+}
+
+/** Converts an RSA or ECDSA key to the older PEM format that ssh2 knows. Returns any other text unchanged. */
+function withoutPkcs8(text: string): string {
+  try {
+    const key = createPrivateKey(text);
+    return String(key.export({ type: key.asymmetricKeyType === "rsa" ? "pkcs1" : "sec1", format: "pem" }));
+  } catch {
+    return text;
+  }
+}
+
+function connectOnce(login: SftpLogin, preferredTypes: ReadonlySet<string>): Promise<SftpSession> {
   const { host, port } = login;
   const socket = connect({ host, port, timeout: silenceMsMax });
   socket.setNoDelay();
@@ -65,7 +118,7 @@ export async function connectSftp(login: SftpLogin): Promise<SftpSession> {
       });
       return refusal === null;
     };
-    const preferred = login.hostKeyTypes.flatMap((type) => hostKeyAlgorithms[type] ?? []);
+    const preferred = [...preferredTypes].flatMap((type) => hostKeyAlgorithms[type] ?? []);
     client.connect({
       sock: socket,
       username: login.user,
@@ -78,7 +131,7 @@ export async function connectSftp(login: SftpLogin): Promise<SftpSession> {
 }
 
 function methodsOf({ user: username, password, keys, agent }: SftpLogin): ssh2.AnyAuthMethod[] {
-  const methods: ssh2.AnyAuthMethod[] = keys.map((key) => ({ type: "publickey", username, key }));
+  const methods: ssh2.AnyAuthMethod[] = keys.map(({ text }) => ({ type: "publickey", username, key: text }));
   if (agent !== null) methods.push({ type: "agent", username, agent });
   if (password === null) return methods;
   // Some servers ask for the password only through keyboard-interactive authentication.
@@ -89,11 +142,13 @@ function methodsOf({ user: username, password, keys, agent }: SftpLogin): ssh2.A
 
 const levelOf = (error: Error): unknown => ("level" in error ? error.level : undefined);
 
-function loginError({ host, port, user }: SftpLogin, error: Error): SftpError {
+function loginError({ host, port, user, keyFaults }: SftpLogin, error: Error): SftpError {
   const address = addressText(host, port);
   switch (levelOf(error)) {
     case "client-authentication":
-      return new SftpError("untrusted", `${address} refuses the login of ${user}`, { cause: error });
+      return new SftpError("untrusted", [`${address} refuses the login of ${user}`, ...keyFaults].join("; "), {
+        cause: error,
+      });
     case "client-socket": {
       const isLookup = /^ENOTFOUND$|^EAI_/.test(codeOf(error));
       const text = isLookup ? `dial tcp: ${lookupMessage(host, error)}` : dialMessage(address, error);

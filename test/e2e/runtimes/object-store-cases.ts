@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import {
   FileStore,
   GcsStore,
@@ -186,7 +186,7 @@ function gcsCases(
 
 /** `tempDir`: directory for the file `known_hosts`. */
 function sftpCases(ports: RuntimePorts, tempDir: string, account: SshAccount, prefix: string): Cases {
-  const { user, address, cutAddress, passwordAddress, keyPath, hostKey } = account;
+  const { user, address, cutAddress, passwordAddress, keyPath, hostKey, otherHostKeyPath, pkcs8KeyPath } = account;
   const nowhere = "http://127.0.0.1:9";
   const env = (name: string): string | undefined => (name === "HOME" ? tempDir : undefined);
   const storeAt = (login: string, query: Readonly<Record<string, string>>): ObjectStore => {
@@ -237,11 +237,24 @@ function sftpCases(ports: RuntimePorts, tempDir: string, account: SshAccount, pr
       assert.equal(await head("p@ss/word"), null);
       await assert.rejects(head("wrong"), /refuses the login of backup$/);
     },
-    "SFTP: errors report a rejected private key and a missing key file": async () => {
+    "SFTP: the store trusts any host key that the URL names, and logs in with a key in PKCS#8": async () => {
+      const listed = execFileSync("ssh-keygen", ["-lf", otherHostKeyPath], { encoding: "utf8" });
+      for (const form of [listed, hostKey, await readFile(otherHostKeyPath, "utf8")])
+        assert.equal(await storeAt(own, { keyPath: pkcs8KeyPath, hostKey: form }).head("x", never), null);
+    },
+    "SFTP: errors report a rejected private key, and a missing or unreadable key file": async () => {
       const otherKey = `${tempDir}/other`;
       execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", otherKey]);
       await assert.rejects(storeAt(own, { hostKey, keyPath: otherKey }).head("x", never), /refuses the login of/);
       await assert.rejects(storeAt(own, { hostKey, keyPath: `${tempDir}/none` }).head("x", never), /no such file/);
+      const head = (login: string, path: string): Promise<unknown> =>
+        storeAt(login, { hostKey, keyPath: path }).head("x", never);
+      await assert.rejects(head(own, `${keyPath}.pub`), /: can't read the key \S+user.pub: .* found a public key$/);
+      await writeFile(otherKey, "text");
+      await assert.rejects(
+        head(`backup:wrong@${passwordAddress}`, otherKey),
+        /refuses the login of backup; can't read/,
+      );
     },
   };
 }

@@ -20,6 +20,10 @@ export interface SshAccount {
   readonly keyPath: string;
   /** `SHA256:…` */
   readonly hostKey: string;
+  /** The `.pub` file of a second host key, of type ECDSA, which only OpenSSH's server has. */
+  readonly otherHostKeyPath: string;
+  /** The user's second key, in PKCS#8. */
+  readonly pkcs8KeyPath: string;
 }
 
 const program = "/usr/sbin/sshd";
@@ -41,19 +45,21 @@ export class SshServers {
     const file = (name: string): string => join(this.#dir, name);
     for (const name of ["host", "user"])
       execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", file(name)]);
+    for (const name of ["other-host", "pkcs8"])
+      execFileSync("ssh-keygen", ["-q", "-t", "ecdsa", "-m", "PKCS8", "-N", "", "-f", file(name)]);
     const port = await freePort();
     const settings = {
       ListenAddress: "127.0.0.1",
       Port: port,
       HostKey: file("host"),
-      AuthorizedKeysFile: file("user.pub"),
+      AuthorizedKeysFile: `${file("user.pub")} ${file("pkcs8.pub")}`,
       StrictModes: "no",
       UsePAM: "no",
       PidFile: "none",
       Subsystem: `sftp internal-sftp -d ${this.#dir}`,
     };
     const lines = Object.entries(settings).map(([name, value]) => `${name} ${value}\n`);
-    writeFileSync(file("config"), lines.join(""));
+    writeFileSync(file("config"), `${lines.join("")}HostKey ${file("other-host")}\n`);
     const { uid, username: user } = userInfo();
     // The server of the root user needs this directory, which the system's sshd service normally creates.
     if (uid === 0) mkdirSync("/run/sshd", { recursive: true });
@@ -69,6 +75,8 @@ export class SshServers {
       passwordAddress,
       keyPath: file("user"),
       hostKey,
+      otherHostKeyPath: file("other-host.pub"),
+      pkcs8KeyPath: file("pkcs8"),
     };
   }
 

@@ -1,4 +1,4 @@
-import { homeOf } from "../../base/mod.ts";
+import { done, failed, homeOf, messageOf, type Outcome } from "../../base/mod.ts";
 import {
   type Files,
   type ReceivedHostKey,
@@ -95,42 +95,45 @@ export async function sftpLogin(account: SftpAccount, { os, files, env }: SftpEn
   const { host, port, user, password, keyPath, hostKey } = account;
   const dir = `${homeOf(env) ?? ""}/.ssh`;
   const takesAll = password === null && keyPath === null;
-  const keys = takesAll ? keyNames.flatMap((name) => readKey(files, `${dir}/${name}`) ?? []) : [];
-  if (keyPath !== null) keys.push(readGivenKey(files, keyPath));
+  const usualPaths = takesAll ? keyNames.map((name) => `${dir}/${name}`) : [];
+  const read = keyPath === null ? usualPaths.flatMap((path) => readKey(files, path) ?? []) : [givenKey(files, keyPath)];
+  const keys = read.flatMap((key) => (key.ok ? [key.value] : []));
+  const keyFaults = read.flatMap((key) => (key.ok ? [] : [key.error]));
   const agent = takesAll ? env("SSH_AUTH_SOCK") || null : null;
-  if (password === null && keys.length === 0 && agent === null)
-    throw new SftpError(
-      "untrusted",
-      `no way to log in on ${host}: no password, no key without a passphrase in ${dir}, and no agent`,
-    );
+  if (password === null && read.length === 0 && agent === null)
+    throw new SftpError("untrusted", `no way to log in on ${host}: no password, no key in ${dir}, and no agent`);
+  const login = { host, port, user, password, keys, keyFaults, agent };
   const name = knownName(host, port);
+  if (hostKey !== null) return { ...login, ...givenHostKey(name, hostKey) };
   // Any user of Windows could create /etc.
   const shared = os === "windows" ? [] : ["/etc/ssh/ssh_known_hosts"];
   const lists = [`${dir}/known_hosts`, ...shared].map((path) => readIfAllowed(files, path) ?? "");
-  const known = hostKey === null ? await findHostKeys(lists.join("\n"), name) : [givenHostKey(hostKey)];
+  const known = await findHostKeys(lists.join("\n"), name);
   return {
-    host,
-    port,
-    user,
-    password,
-    keys,
-    agent,
+    ...login,
     hostKeyTypes: known.map(({ type }) => type),
-    checkHostKey: (key) => hostKeyError(name, key, known, hostKey === null ? `${dir}/known_hosts` : null),
+    checkHostKey: (key) => hostKeyError(name, key, known, `${dir}/known_hosts`),
   };
 }
 
-function readGivenKey(files: SftpEnvironment["files"], path: string): string {
-  const text = readText(files, path);
-  if (text === null) throw new SftpError("untrusted", `open ${path}: no such file or directory`);
-  if (isEncrypted(text)) throw new SftpError("untrusted", `the key ${path} has a passphrase: add it to an agent`);
-  return text;
+type KeyFile = Outcome<SftpLogin["keys"][number]>;
+
+/** Throws if the file is unusable, even if there is also a password. */
+function givenKey(files: SftpEnvironment["files"], path: string): KeyFile {
+  const key = readKey(files, path) ?? failed(`open ${path}: no such file or directory`);
+  if (!key.ok) throw new SftpError("untrusted", key.error);
+  return key;
 }
 
-/** Returns null if there is no usable key. */
-function readKey(files: SftpEnvironment["files"], path: string): string | null {
-  const text = readIfAllowed(files, path);
-  return text === null || isEncrypted(text) ? null : text;
+/** Returns null if there is no such file. */
+function readKey(files: SftpEnvironment["files"], path: string): KeyFile | null {
+  try {
+    const text = readText(files, path);
+    if (text === null) return null;
+    return isEncrypted(text) ? failed(`the key ${path} has a passphrase: add it to an agent`) : done({ path, text });
+  } catch (error) {
+    return failed(`can't read the key ${path}: ${messageOf(error)}`);
+  }
 }
 
 function readIfAllowed(files: SftpEnvironment["files"], path: string): string | null {
@@ -144,23 +147,37 @@ function readIfAllowed(files: SftpEnvironment["files"], path: string): string | 
 /** An encrypted key in OpenSSH's format names its key derivation function. In PEM it has the word ENCRYPTED. */
 const isEncrypted = (key: string): boolean => /ENCRYPTED|^b3BlbnNzaC1rZXktdjEA(?!AAAABG5vbmU)/m.test(key);
 
-/** Parses the parameter `hostKey`: `SHA256:…`, `ssh-ed25519 AAAA…` or `AAAA…`. In a URL's query, `+` has become a space. */
-function givenHostKey(text: string): HostKey {
-  const [, type = "", key = ""] = /^(?:((?:ssh|ecdsa)-\S+) )?(.*)$/.exec(text.trim()) ?? [];
-  return { type, key: key.replaceAll(" ", "+").replace(/^(SHA256:.*?)=+$/, "$1"), isRevoked: false };
+/**
+ * Trusts the keys and fingerprints that the parameter `hostKey` has among its words, so it may be a line of a `.pub` file, of `known_hosts`
+ * or of `ssh-keygen -l`. A URL's query turns each `+` of base64 into a space, so the words are searched for instead of being split off.
+ */
+function givenHostKey(name: string, text: string): Pick<SftpLogin, "hostKeyTypes" | "checkHostKey"> {
+  if (/(?:[\da-f]{2}:){15}|@revoked/i.test(text))
+    throw new SftpError(
+      "untrusted",
+      "hostKey must be a public key or its SHA256 fingerprint (ssh-keygen -lf FILE), not an MD5 fingerprint or a revoked key",
+    );
+  const wordsOf = (some: string): string => `+${some.replaceAll("=", "").replace(/[\s:]/g, "+")}+`;
+  const words = wordsOf(text);
+  return {
+    hostKeyTypes: text.match(/\b(?:ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp\d+)\b/g),
+    checkHostKey: ({ type, key, fingerprint }) =>
+      [key, fingerprint.replace("SHA256:", "")].some((form) => words.includes(wordsOf(form)))
+        ? null
+        : `${name} has the host key ${fingerprint} (${type}), and not that of the URL`,
+  };
 }
 
-/** Returns why a server can't be trusted, or null. `file` is the file that lacks its key, or null if the URL gave the key. */
+/** Returns why a server can't be trusted, or null. `file` is where its key belongs. */
 function hostKeyError(
   name: string,
   { type, key, fingerprint }: ReceivedHostKey,
   known: readonly HostKey[],
-  file: string | null,
+  file: string,
 ): string | null {
-  const same = known.filter((one) => one.key === key || one.key === fingerprint);
+  const same = known.filter((one) => one.key === key);
   if (same.some(({ isRevoked }) => isRevoked)) return `the host key ${fingerprint} of ${name} is revoked`;
   if (same.length > 0) return null;
-  if (file === null) return `${name} has the host key ${fingerprint} (${type}), and not that of the URL`;
   const line = `${name} ${type} ${key}`;
   return known.length > 0
     ? `${name} has another host key than in ${file}, so it may be another server. If it was reinstalled, its line is: ${line}`

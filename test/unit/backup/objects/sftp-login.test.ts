@@ -20,16 +20,23 @@ function login(
 
 test("without a password, an SFTP login uses the unencrypted keys in ~/.ssh and the SSH agent", async () => {
   const files = { "/h/.ssh/id_rsa": plainKey, "/h/.ssh/id_ed25519": encryptedKey };
-  expect(await login({}, files, { SSH_AUTH_SOCK: "/agent" })).toMatchObject({ keys: [plainKey], agent: "/agent" });
+  expect(await login({}, files, { SSH_AUTH_SOCK: "/agent" })).toMatchObject({
+    keys: [{ path: "/h/.ssh/id_rsa", text: plainKey }],
+    keyFaults: ["the key /h/.ssh/id_ed25519 has a passphrase: add it to an agent"],
+    agent: "/agent",
+  });
   expect(await login({ password: "p" }, files)).toMatchObject({ keys: [], agent: null, password: "p" });
 });
 
 test.each([
-  [{}, "no way to log in on h: no password, no key without a passphrase in /h/.ssh, and no agent"],
+  [{}, "no way to log in on h: no password, no key in /h/.ssh, and no agent"],
   [{ keyPath: "/none" }, "open /none: no such file or directory"],
   [{ keyPath: "/enc" }, "the key /enc has a passphrase: add it to an agent"],
+  [{ keyPath: "/binary" }, "can't read the key /binary: "],
+  [{ password: "p", hostKey: `MD5${":0a".repeat(16)}` }, "hostKey must be a public key or its SHA256 fingerprint"],
+  [{ password: "p", hostKey: "@revoked h ssh-ed25519 AA+A" }, "or a revoked key"],
 ])("an SFTP login with the options %o fails for lack of a usable key", async (given, message) => {
-  await expect(login(given, { "/enc": encryptedKey })).rejects.toThrow(message);
+  await expect(login(given, { "/enc": encryptedKey, "/binary": "0\0\0\x01" })).rejects.toThrow(message);
 });
 
 test.each([
@@ -38,8 +45,14 @@ test.each([
   ["ssh-ed25519 AA+A", null],
   ["ssh-ed25519 AA A", null],
   ["SHA256:x y=", null],
-  ["SHA256:other", "h has the host key SHA256:x+y (ssh-ed25519), and not that of the URL"],
-])("an SFTP server's host key is verified against the key %s in the URL", async (hostKey, fault) => {
+  ["ssh-ed25519 AA A root@backups\n", null],
+  ["# h:22 SSH-2.0\nh ssh-rsa BBBB\n[h]:22,10.0.0.1\tssh-ed25519 AA+A", null],
+  ["256 SHA256:x+y root@backups (ED25519)", null],
+  ["ssh-ed25519 255 x+y=", null],
+  ...["SHA256:other", "SHA256:x+yz", "SHA256:X+Y", "ssh-ed25519 AAA+A", ""].map(
+    (hostKey) => [hostKey, "h has the host key SHA256:x+y (ssh-ed25519), and not that of the URL"] as const,
+  ),
+])("an SFTP server's host key is verified against the key %j in the URL", async (hostKey, fault) => {
   const { checkHostKey } = await login({ password: "p", hostKey }, {});
   expect(checkHostKey(received)).toBe(fault);
 });
