@@ -17,6 +17,8 @@ export interface ClientTls {
   readonly key: string | null;
   /** The authorities that a server's certificate is checked against; null: the system's. */
   readonly authorities: string | null;
+  /** Authorities to trust besides the system's. Has no effect together with `authorities`. */
+  readonly extraAuthorities?: string;
   /** The server's certificate is not checked at all. */
   readonly trustsAnyServer: boolean;
   /** The name expected in the certificate; null: the host that was dialled. */

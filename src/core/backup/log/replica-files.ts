@@ -15,7 +15,10 @@ export const changesLevel = 0;
 export const snapshotLevel = 9;
 /** Levels of compacted files. quolite reads level 1 but never writes it, because that stops Litestream's read replicas. */
 const compactedLevels = [1, 2, 3] as const;
-/** The order in which levels are listed. Every state appears in level 0 first, so that level always has the newest. */
+/**
+ * The order in which levels are listed. Level 0 is last, because new states appear there first. The exception is the first snapshot of
+ * Litestream 0.5.21 and later, so a replica may have no level 0.
+ */
 export const allLevels = [snapshotLevel, ...compactedLevels, changesLevel] as const;
 
 /** Returns the file that ends with the newest state, preferring the lowest level, or null if there is none. */

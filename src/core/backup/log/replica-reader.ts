@@ -19,6 +19,7 @@ const headersMax = 16;
 const replansMax = 10;
 /** The directory that backup replicas in Litestream 0.3's format use. */
 const oldDir = "generations";
+const oldKeyForm = /generations\/[\da-f]{16}\/(?:snapshots|wal)\//;
 /** Litestream uses few levels, but any of them may be configured. */
 const levels: readonly number[] = Array.from({ length: 10 }, (_, level) => level);
 
@@ -98,7 +99,7 @@ export class ReplicaReader {
   async #plan(target: RestoreTarget, { header }: DatabaseFile, readsTwins: boolean): Promise<Outcome<ReplicaPlan>> {
     const files = await this.#replica.files(this.#signal, levels);
     const { layout, store } = this.#place;
-    if (files.length === 0 && (await store.hasDir(layout.ownKey(oldDir), this.#signal)))
+    if (files.length === 0 && (await store.hasDir(layout.ownKey(oldDir), this.#signal, oldKeyForm)))
       return failed("this is a replica of Litestream before 0.5: restore it with that version, and load the file");
     const times: StateTimes = {
       nowMs: this.#ports.clock.nowMs(),

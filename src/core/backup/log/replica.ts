@@ -32,6 +32,7 @@ const readsMax = 8;
 const labelPagesMax = 16_384;
 /** After a failed read, a bucket is asked for its time with writes for this long. They cost more than reads. */
 const readPauseMs = 60_000;
+const formerKeyForm = /^\.?\/000\d\/[\da-f]{16}-[\da-f]{16}\.ltx$/;
 const pagesAt = ltxHeaderBytes + 4;
 
 export interface StoredHeader extends LtxHeader {
@@ -84,16 +85,15 @@ class NewerFileError extends Error {}
 /** Whether an error may mean damage. A file system reports a wrong checksum in this way, but also a passing outage. */
 export const isIoError = (error: unknown): boolean => error instanceof FileError && error.code === "EIO";
 
-/** Waits for a write that shipping can do without. Returns false if the store refuses it. */
-async function isAccepted(write: Promise<unknown>): Promise<boolean> {
-  try {
-    await write;
-    return true;
-  } catch (error) {
+/** Resolves to false if the store refuses the request. */
+const unlessRefused = (request: Promise<boolean>): Promise<boolean> =>
+  request.catch((error: unknown) => {
     if (isError(error) && error.name === "StoreRefusal") return false;
     throw error;
-  }
-}
+  });
+
+/** Waits for a write that shipping can do without. Returns false if the store refuses it. */
+const isAccepted = (write: Promise<unknown>): Promise<boolean> => unlessRefused(write.then(() => true));
 
 /** Identifies a file within a backup replica. */
 type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
@@ -247,7 +247,20 @@ export class BackupReplica {
         if (range !== null) files.push({ ...range, level, key, sizeBytes, modifiedMs });
       }
     }
+    if (files.length === 0) await this.#rejectFormerLayout(signal);
     return files;
+  }
+
+  /** A replica in a former layout must not pass for an empty one, or an application would start without its data. */
+  async #rejectFormerLayout(signal: AbortSignal): Promise<void> {
+    const { store, layout } = this.#place;
+    for (const dir of layout.formerDirs ?? []) {
+      // Some stores allow no such keys, and refuse to list them.
+      if (await unlessRefused(store.hasDir(dir, signal, formerKeyForm)))
+        throw new Error(
+          `expected the replica at the top of the bucket, found it under "${dir}/", where Litestream before 0.5.19 put it: copy its objects to keys without "${dir}/", or restore it with Litestream and load the file`,
+        );
+    }
   }
 
   /** Resolves to null if there is no such file. */

@@ -17,6 +17,7 @@ import {
   type ByteRange,
   Continuations,
   foreignResponse,
+  hasKey,
   incompleteUpload,
   metadataOf,
   type ObjectBody,
@@ -220,9 +221,8 @@ export class GcsStore implements ObjectStore {
     for await (const info of this.#objects(prefix, query, signal)) if (info.key !== after) yield info;
   }
 
-  async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
-    for await (const _ of this.#objects(`${dir}/`, { maxResults: "1" }, signal)) return true;
-    return false;
+  hasDir(dir: string, signal: AbortSignal, keyForm?: RegExp): Promise<boolean> {
+    return hasKey(this.#objects(`${dir}/`, {}, signal), keyForm);
   }
 
   /** Reads the pages of a listing. Any of them may be empty. */

@@ -64,8 +64,11 @@ export interface ObjectStore {
   head(key: string, signal: AbortSignal): Promise<ObjectHead | null>;
   /** Lists the keys that start with `prefix` and have no further `/`, in ascending order, starting after the key `after`. */
   list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo>;
-  /** Returns whether a directory, named without a trailing `/`, contains anything at any depth. */
-  hasDir(dir: string, signal: AbortSignal): Promise<boolean>;
+  /**
+   * Returns whether a directory, named without a trailing `/`, contains anything at any depth. A bucket may be shared with other programs, so
+   * there one of the directory's first 1,000 keys must also match `keyForm`.
+   */
+  hasDir(dir: string, signal: AbortSignal, keyForm?: RegExp): Promise<boolean>;
   /** Removes objects, ignoring those that don't exist. */
   remove(keys: readonly string[], signal: AbortSignal): Promise<void>;
 }
@@ -113,6 +116,19 @@ export class Continuations {
       throw new Error(`the list of ${this.#place} is incomplete, because the store repeats a page`);
     this.#seen.add(continuation);
   }
+}
+
+/** One page of a listing. */
+const searchedKeysMax = 1_000;
+
+/** Implements `hasDir` for a bucket's listing. */
+export async function hasKey(objects: AsyncIterable<ObjectInfo>, keyForm = /^/): Promise<boolean> {
+  let searched = 0;
+  for await (const { key } of objects) {
+    if (keyForm.test(key)) return true;
+    if (++searched === searchedKeysMax) break;
+  }
+  return false;
 }
 
 /** Number of concurrent requests. */

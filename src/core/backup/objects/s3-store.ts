@@ -20,6 +20,7 @@ import {
   type ConditionError,
   Continuations,
   foreignResponse,
+  hasKey,
   metadataOf,
   type ObjectBody,
   type ObjectHead,
@@ -45,6 +46,8 @@ interface S3Options {
   /** Headers for each new object: its server-side encryption and storage class. */
   readonly objectHeaders?: Readonly<Record<string, string>>;
   readonly tls?: ClientTls | null;
+  /** Whether each object and part is sent with a `Content-MD5` header, which some stores and policies require. */
+  readonly sendsMd5?: boolean;
   readonly credentials: {
     current(region: string, signal: AbortSignal): Promise<AwsKeys>;
     forget(): void;
@@ -90,6 +93,7 @@ export class S3Store implements ObjectStore {
       send: (call, signal, expected) => this.#send(call, signal, expected),
       head: (key, signal) => this.head(key, signal),
       isAmazon: options.endpoint === null,
+      wantsMd5: options.sendsMd5 === true,
       timers: ports.timers,
     });
   }
@@ -217,9 +221,8 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
-    for await (const _ of this.#objects(`${dir}/`, null, { "max-keys": "1" }, signal)) return true;
-    return false;
+  hasDir(dir: string, signal: AbortSignal, keyForm?: RegExp): Promise<boolean> {
+    return hasKey(this.#objects(`${dir}/`, null, {}, signal), keyForm);
   }
 
   remove(keys: readonly string[], signal: AbortSignal): Promise<void> {

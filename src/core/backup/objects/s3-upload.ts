@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
-import { type Timers, withTimeLimit } from "../../ports/mod.ts";
+import { type Timers, withTimeLimit, yieldToEvents } from "../../ports/mod.ts";
 import { StoreRefusal, type StoreResponse, TransientError } from "./exchange.ts";
 import { incompleteUpload, type ObjectHead } from "./object-store.ts";
 import { type Part, partBytes } from "./part-reader.ts";
@@ -25,6 +25,7 @@ interface Bucket {
   send(call: S3Call, signal: AbortSignal, expected?: readonly number[]): Promise<StoreResponse>;
   head(key: string, signal: AbortSignal): Promise<ObjectHead | null>;
   readonly isAmazon: boolean;
+  readonly wantsMd5: boolean;
   readonly timers: Timers;
 }
 
@@ -102,7 +103,7 @@ export class S3Uploader {
     const { key, first, next } = upload;
     if (next === null) {
       const headers = { ...conditionOf(upload), ...upload.headers };
-      const call = await withChecksum({ method: "PUT", key, headers }, first, sendsChecksums);
+      const call = await this.#withBody({ method: "PUT", key, headers }, first, sendsChecksums);
       const response = await this.#bucket.send(call, signal, [412]);
       if (response.status === 412) return "exists";
       // Every store answers with an ETag, unlike a gateway that has swallowed the upload.
@@ -142,10 +143,21 @@ export class S3Uploader {
     signal: AbortSignal,
   ): Promise<string> {
     const query = { partNumber: String(number), uploadId };
-    const call = await withChecksum({ method: "PUT", key, query }, bytes, sendsChecksums);
+    const call = await this.#withBody({ method: "PUT", key, query }, bytes, sendsChecksums);
     const tag = (await this.#bucket.send(call, signal)).headers.get("etag") ?? "";
     const checksum = sendsChecksums ? `<ChecksumSHA256>${call.headers?.[checksumHeader]}</ChecksumSHA256>` : "";
     return `<Part><PartNumber>${number}</PartNumber><ETag>${tag}</ETag>${checksum}</Part>`;
+  }
+
+  /** Adds the body to a call, with the checksums that the store gets. */
+  async #withBody(call: S3Call, body: Part["bytes"], sendsChecksums: boolean): Promise<S3Call> {
+    const headers = {
+      ...call.headers,
+      ...(this.#bucket.wantsMd5 && { "content-md5": await md5Of(body, this.#bucket.timers) }),
+    };
+    if (!sendsChecksums) return { ...call, body, headers };
+    const digest = await crypto.subtle.digest("SHA-256", body);
+    return { ...call, body, digest, headers: { ...headers, [checksumHeader]: new Uint8Array(digest).toBase64() } };
   }
 
   async #complete(
@@ -204,10 +216,15 @@ const mayBeAboutChecksums = (error: unknown): boolean =>
   error instanceof StoreRefusal &&
   ([400, 501].includes(error.status) || error.message.includes("SignatureDoesNotMatch"));
 
-/** Adds the body to a call, and its checksum if `isWanted`. */
-async function withChecksum(call: S3Call, body: Part["bytes"], isWanted: boolean): Promise<S3Call> {
-  if (!isWanted) return { ...call, body };
-  const digest = await crypto.subtle.digest("SHA-256", body);
-  const checksum = new Uint8Array(digest).toBase64();
-  return { ...call, body, digest, headers: { ...call.headers, [checksumHeader]: checksum } };
+/** Hashing this many bytes takes a few milliseconds. */
+const md5StepBytes = 256 * 1024;
+
+/** Web Crypto has no MD5, so it is computed on this thread, in steps between which requests are served. */
+async function md5Of(body: Uint8Array, timers: Timers): Promise<string> {
+  const hash = (await import("@noble/hashes/legacy.js")).md5.create();
+  for (let at = 0; at < body.length; at += md5StepBytes) {
+    hash.update(body.subarray(at, at + md5StepBytes));
+    await yieldToEvents(timers);
+  }
+  return hash.digest().toBase64();
 }

@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, homeOf, messageOf, type Outcome } from "../../base/mod.ts";
 import {
   type AsyncFiles,
   type AwsKeys,
@@ -54,11 +54,32 @@ export interface S3Settings {
   /** ID, alias or ARN of a KMS key. Empty for the key that AWS manages. */
   readonly kmsKeyId: string;
   readonly storageClass?: string;
+  /** Path of a PEM file with authorities to trust for the store, besides the system's. */
+  readonly caFile?: string;
   /** Whether to accept any certificate of the store. Services that issue credentials are still verified. */
   readonly skipsVerify?: boolean;
+  /** Whether uploads have a `Content-MD5` header. */
+  readonly sendsMd5?: boolean;
 }
 
-const anyServer: ClientTls = { cert: null, key: null, authorities: null, trustsAnyServer: true, serverName: null };
+function tlsOf(
+  { caFile = "", skipsVerify = false }: S3Settings,
+  { files, env }: StoreSources,
+): Outcome<ClientTls | null> {
+  const tls = { cert: null, key: null, authorities: null, trustsAnyServer: skipsVerify, serverName: null };
+  if (caFile === "") return done(skipsVerify ? tls : null);
+  // A shell doesn't expand a tilde inside a URL.
+  const path = caFile.replace(/^~(?=[/\\])/, () => homeOf(env) ?? "~");
+  try {
+    const pem = readText(files, path);
+    if (pem === null) return failed(`caFile: open ${path}: no such file or directory`);
+    if (!pem.includes("-----BEGIN CERTIFICATE-----"))
+      return failed(`caFile: expected certificates in PEM, found none in ${path}`);
+    return done({ ...tls, extraAuthorities: pem });
+  } catch (error) {
+    return failed(`caFile: ${messageOf(error)}`);
+  }
+}
 
 /** Returns the headers that request server-side encryption. */
 function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<string, string>>> {
@@ -73,7 +94,8 @@ function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<st
 }
 
 /** Opens a bucket of Amazon S3 or of a compatible store, without sending any request. */
-export function openS3(settings: S3Settings, { ports, findAwsKeys, env }: StoreSources): Outcome<OpenedBucket> {
+export function openS3(settings: S3Settings, sources: StoreSources): Outcome<OpenedBucket> {
+  const { ports, findAwsKeys, env } = sources;
   const { bucket, storageClass = "" } = settings;
   const keys = settings.keys ?? keysInEnvironment(env);
   const endpoint = endpointOf(settings.endpoint || env("AWS_ENDPOINT_URL_S3") || env("AWS_ENDPOINT_URL") || "");
@@ -84,6 +106,8 @@ export function openS3(settings: S3Settings, { ports, findAwsKeys, env }: StoreS
     return failed(`storageClass must be one that can be read at once, such as STANDARD_IA, not "${storageClass}"`);
   const encryption = encryptionOf(settings);
   if (!encryption.ok) return encryption;
+  const tls = tlsOf(settings, sources);
+  if (!tls.ok) return tls;
   const credentials =
     keys === null
       ? new AwsCredentials(ports, findAwsKeys)
@@ -95,7 +119,8 @@ export function openS3(settings: S3Settings, { ports, findAwsKeys, env }: StoreS
     endpoint,
     forcePathStyle,
     objectHeaders: { ...encryption.value, ...(storageClass !== "" && { "x-amz-storage-class": storageClass }) },
-    tls: settings.skipsVerify ? anyServer : null,
+    tls: tls.value,
+    sendsMd5: settings.sendsMd5 === true,
     credentials,
   });
   return done({ store, name: endpoint === null ? `s3://${bucket}` : `${endpoint}/${bucket}` });

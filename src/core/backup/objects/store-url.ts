@@ -19,6 +19,8 @@ interface ReplicaLayout {
   fileKey(level: number, name: string): string;
   /** Returns the key of a file that is stored next to the levels, such as `quolite-cluster`. */
   ownKey(name: string): string;
+  /** Directories in which Litestream before 0.5.19 kept the levels of the same URL. */
+  readonly formerDirs?: readonly string[];
 }
 
 /** The location of a backup replica. */
@@ -60,7 +62,17 @@ const schemes: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
     "s3",
     {
       form: "s3://BUCKET/PREFIX",
-      parameters: ["endpoint", "region", "forcePathStyle", "skipVerify", "storageClass", "sse", "sseKmsKeyId"],
+      parameters: [
+        "endpoint",
+        "region",
+        "forcePathStyle",
+        "caFile",
+        "skipVerify",
+        "storageClass",
+        "sse",
+        "sseKmsKeyId",
+        "putObjectContentMD5",
+      ],
       hasPort: (host, port) => storeInHost(host, port) !== null,
       open: openS3Replica,
     },
@@ -138,6 +150,7 @@ const storeHosts: readonly RegExp[] = [
   /(?:^|\.)s3\.([^.]+)\.backblazeb2\.com$/,
   /(?:^|\.)s3\.([^.]+)\.scw\.cloud$/,
   /(?:^|\.)s3\.filebase\.com$/,
+  /(?:^|\.)br-[^.]+\.storage\.[^.]+\.([^.]+)\.[^.]+\.neon\.tech$/,
   /\.localhost$/,
 ];
 
@@ -160,7 +173,10 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
   const [style, skipVerify] = [flagOf(query, "forcePathStyle"), flagOf(query, "skipVerify")];
   if (!style.ok) return style;
   if (!skipVerify.ok) return skipVerify;
-  const named = storeInHost(host, port);
+  const sendsMd5 = flagOf(query, "putObjectContentMD5");
+  if (!sendsMd5.ok) return sendsMd5;
+  // Litestream splits the host of every other store even if there is an endpoint.
+  const named = host.endsWith(".neon.tech") && port === null && query.get("endpoint") ? null : storeInHost(host, port);
   if (named?.bucket === "") return failed(`the URL needs a bucket: s3://BUCKET.${named.endpoint}/PREFIX`);
   const endpoint = query.get("endpoint") ?? named?.endpoint ?? "";
   if (!query.has("endpoint") && endpoint.startsWith("http://") && !isLocal(endpoint) && !isInternal(endpoint))
@@ -177,25 +193,28 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
     sse: query.get("sse") ?? "",
     kmsKeyId: query.get("ssekmskeyid") ?? "",
     storageClass: query.get("storageclass") ?? "",
+    caFile: query.get("cafile") ?? "",
     skipsVerify: skipVerify.value === true,
+    sendsMd5: sendsMd5.value === true,
   };
   const env = (name: string): string | undefined =>
     sources.env(name) || sources.env(name.replace(/^AWS(?=_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY)$)/, "LITESTREAM"));
   const opened = openS3(settings, { ...sources, env });
-  return placeIn(opened, path, (level) => String(level).padStart(4, "0"));
+  const layout = layoutOf(path, (level) => String(level).padStart(4, "0"));
+  return placeIn(opened, path, { ...layout, formerDirs: path === "" ? [".", ""] : [] });
 }
 
 function openGcsReplica({ host: bucket, path, query }: Parts, sources: StoreSources): Outcome<ReplicaPlace> {
   const settings = { bucket, endpoint: query.get("endpoint") ?? "", keyFile: "", kmsKeyName: "" };
-  return placeIn(openGcs(settings, sources), path, ltxDir);
+  return placeIn(openGcs(settings, sources), path, layoutOf(path, ltxDir));
 }
 
-function placeIn(opened: Outcome<OpenedBucket>, path: string, dirOf: (level: number) => string): Outcome<ReplicaPlace> {
+function placeIn(opened: Outcome<OpenedBucket>, path: string, layout: ReplicaLayout): Outcome<ReplicaPlace> {
   if (!opened.ok) return opened;
   const { store, name } = opened.value;
-  // Without a prefix, Litestream looks in directories that start with "." or "/".
-  const fault = path === "" ? `the URL needs a prefix: ${name}/PREFIX` : objectError("prefix", path);
-  return fault === null ? done({ store, layout: layoutOf(`${path}/`, dirOf), name: `${name}/${path}` }) : failed(fault);
+  if (path === "") return done({ store, layout, name });
+  const fault = objectError("prefix", path);
+  return fault === null ? done({ store, layout, name: `${name}/${path}` }) : failed(fault);
 }
 
 function openDir({ host, path }: Parts, { ports, os, dirs }: StoreSources): Outcome<ReplicaPlace> {
@@ -232,10 +251,10 @@ function openSftpDir(parts: Parts, { ports, os, files, sftp, env }: StoreSources
 
 const ltxDir = (level: number): string => `ltx/${level}`;
 
-const layoutOf = (root: string, dirOf: (level: number) => string): ReplicaLayout => ({
-  fileKey: (level, name) => `${root}${dirOf(level)}/${name}`,
-  ownKey: (name) => `${root}${name}`,
-});
+function layoutOf(path: string, dirOf: (level: number) => string): ReplicaLayout {
+  const ownKey = (name: string): string => (path === "" ? name : `${path}/${name}`);
+  return { fileKey: (level, name) => ownKey(`${dirOf(level)}/${name}`), ownKey };
+}
 
 /** Returns an endpoint's host in lower case, and an IPv4 address as four decimal numbers. The scheme is optional. */
 const hostOf = (endpoint: string): string =>

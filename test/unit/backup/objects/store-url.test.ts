@@ -1,6 +1,8 @@
+import { hash } from "node:crypto";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { openStoreUrl, type ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
+import { partBytes } from "../../../../src/core/backup/objects/part-reader.ts";
 import { StoreHarness, sized, sourcesOf } from "./store-harness.ts";
 
 const keys = { AWS_ACCESS_KEY_ID: "AK", AWS_SECRET_ACCESS_KEY: "SK" };
@@ -21,6 +23,9 @@ test.each([
   ["s3://b/a/p", "s3://b/a/p", ["a/p/quolite-cluster", "a/p/0002/N.ltx"]],
   ["S3://b//a%20b/./p/?region=r", "s3://b/a b/p", ["a b/p/quolite-cluster", "a b/p/0002/N.ltx"]],
   ["s3://b/p?endpoint=localhost:9000", "http://localhost:9000/b/p", ["p/quolite-cluster", "p/0002/N.ltx"]],
+  ["s3://b", "s3://b", ["quolite-cluster", "0002/N.ltx"]],
+  ["s3://b/./?region=r", "s3://b", ["quolite-cluster", "0002/N.ltx"]],
+  ["gs://b/", "gs://b", ["quolite-cluster", "ltx/2/N.ltx"]],
   ["gs://b/p", "gs://b/p", ["p/quolite-cluster", "p/ltx/2/N.ltx"]],
   ["sftp://u:p%40ss@h:2222/a//b", "sftp://u@h:2222/a/b", ["quolite-cluster", "ltx/2/N.ltx"]],
   ["file:///var/my%20copies/", "file:///var/my copies", ["quolite-cluster", "ltx/2/N.ltx"]],
@@ -54,6 +59,8 @@ test.each([
   ["b.s3.fr-par.scw.cloud/p", "https://s3.fr-par.scw.cloud/b/p/x", "fr-par"],
   ["b.us-east-2.linodeobjects.com/p?region=r", "https://us-east-2.linodeobjects.com/b/p/x", "r"],
   ["b.s3.filebase.com/p", "https://s3.filebase.com/b/p/x", "us-east-1"],
+  ["b.c.br-a-1.storage.c-6.eu-2.aws.neon.tech", "https://br-a-1.storage.c-6.eu-2.aws.neon.tech/b.c/x", "eu-2"],
+  ["b.br-a.storage.c.r.aws.neon.tech?endpoint=store", "https://store/b.br-a.storage.c.r.aws.neon.tech/x", "us-east-1"],
   ["b.localhost:9000/p", "http://localhost:9000/b/p/x", "us-east-1"],
   ["b.nyc3.digitaloceanspaces.com/p?endpoint=https://store", "https://store/b/p/x", "nyc3"],
   ["backups.example.com/p", "https://s3.us-east-1.amazonaws.com/backups.example.com/p/x", "us-east-1"],
@@ -81,14 +88,15 @@ test.each([
   ["s3://nyc3.digitaloceanspaces.com/b/p", "the URL needs a bucket: s3://BUCKET.nyc3.digitaloceanspaces.com/PREFIX"],
   ["/backups", "the URL must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, file:///DIR or sftp://USER@HOST/DIR"],
   ["abs://c/p", "the URL must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, file:///DIR or sftp://USER@HOST/DIR"],
-  ["s3://b", "the URL needs a prefix: s3://b/PREFIX"],
+  ["s3://b?ca-file=/none.pem", "caFile: open /none.pem: no such file or directory"],
+  ["s3://b?put-object-content-md5=x", 'putObjectContentMD5 must be true or false, not "x"'],
   ["s3:///p", '"bucket" is missing'],
   ["s3://b/p%zz", "invalid URL (it must be s3://BUCKET/PREFIX, with special characters as %XX)"],
   ["s3://b/p#x", "invalid URL (it must be s3://BUCKET/PREFIX, with special characters as %XX)"],
   ["s3://AK:SK@b/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
   [
     "s3://b/p?regoin=x",
-    'unknown parameter "regoin" in the URL (known: endpoint, region, forcePathStyle, skipVerify, storageClass, sse, sseKmsKeyId)',
+    'unknown parameter "regoin" in the URL (known: endpoint, region, forcePathStyle, caFile, skipVerify, storageClass, sse, sseKmsKeyId, putObjectContentMD5)',
   ],
   [
     "s3://b.storage.example.com:9000/p",
@@ -179,4 +187,14 @@ test.each([
 ])("an endpoint without a scheme gets %s if it is one of %j", (scheme, endpoints) => {
   for (const endpoint of endpoints)
     expect(opened(`s3://b/p?endpoint=${endpoint}`).name).toBe(`${scheme}://${endpoint}/b/p`);
+});
+
+test.each([true, false])("putObjectContentMD5=%s decides whether objects and parts have that header", async (isSet) => {
+  const harness = new StoreHarness([{}, { body: "<UploadId>u</UploadId>" }, {}, {}, {}, sized(partBytes + 1)]);
+  const { store } = opened(`s3://b?putObjectContentMD5=${isSet}`, harness);
+  await store.put("small", Uint8Array.of(7), {}, never);
+  await store.put("large", new Blob([new Uint8Array(partBytes + 1)]).stream(), {}, never);
+  const bodies = [Uint8Array.of(7), new Uint8Array(partBytes), new Uint8Array(1)];
+  const sums = harness.asked.flatMap(({ headers }) => headers["content-md5"] ?? []);
+  expect(sums).toEqual(isSet ? bodies.map((body) => hash("md5", body, "base64")) : []);
 });
