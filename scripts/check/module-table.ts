@@ -397,7 +397,10 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "backup/age": { modules: ["base", "base/streams", "config"], types: ["ports"], packages: ["age-encryption"] },
-  "backup/objects": { modules: ["base", "ports"], packages: ["@noble/hashes", "aws4fetch", "entities", "jose", "saxen"] },
+  "backup/objects": {
+    modules: ["base", "ports"],
+    packages: ["@noble/hashes", "aws4fetch", "entities", "jose", "saxen"],
+  },
   "backup/log": {
     modules: ["base", "ports", "storage/ltx", "backup/age"],
     types: ["service", "backup/objects", "backup/scheduled"],

@@ -90,6 +90,17 @@ describe.each(["litestream-frames", "litestream-blocks"])("the backup fixture %s
   });
 });
 
+test("a replica without level 0 is listed and restored as Litestream restores it", async () => {
+  const harness = new ReplicaHarness("litestream-snapshot");
+  const id = txidText(txid(1));
+  const expected = expectedStates("litestream-snapshot").get(id);
+  expect(await readerOf(harness.place).states()).toEqual([{ txid: 1, timeMs: Date.parse(expected?.timestamp ?? "") }]);
+  for (const wanted of [newest, target(id), target("2100-01-01T00:00:00Z")]) {
+    const { end, bytes } = await restore(harness, wanted);
+    expect([end, sha256(bytes)]).toEqual([id, expected?.sha256]);
+  }
+});
+
 test("a restore that lacks files explains why, and names the nearest state that can be restored", async () => {
   const harness = new ReplicaHarness("litestream-frames");
   for (const level of [1, 2]) harness.remove(level);
