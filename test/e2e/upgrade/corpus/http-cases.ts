@@ -296,6 +296,7 @@ const operations: readonly HttpCase[] = [
   ...["/console/", "/licenses", "/debug/pprof/"].map((path) => get(path, { form: "none" })),
   get("/debug/pprof/profile?seconds=1", { form: "none" }),
   get("/metrics", { form: "metrics" }),
+  ...["/metrics/samples?at=yesterday", "/metrics/metadata"].map((path) => get(path)),
   ...["GET", "HEAD"].map((method) => call(method, "/openapi.json", { form: "none" })),
   post("/db/execute", ["CREATE TABLE for_the_checkpoint(x)"]),
   post("/snapshot?trailing_logs=1"),
