@@ -460,6 +460,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "ports", "config", "metrics", "metrics/otlp", "cluster/host"],
     types: ["consensus/raft", "peers/wire", "service"],
   },
+  "server/samples": { modules: ["server/handlers"], types: ["ports", "metrics", "cluster/host", "api/http"] },
   "server/leases": {
     modules: [
       "base",
@@ -589,6 +590,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cdc",
       "api/routes",
       "server/monitoring",
+      "server/samples",
       "server/handlers",
       "server/leases",
       "server/tokens",
