@@ -1,4 +1,4 @@
-import { completeProxyVariables } from "../shared/proxy-settings.ts";
+import { completeProxyVariables } from "../shared/mod.ts";
 import { continueWithJit } from "./jit-executable.ts";
 import { restartWithLeanJsc } from "./small-memory.ts";
 

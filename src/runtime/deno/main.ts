@@ -1,4 +1,4 @@
-import { completeProxyVariables } from "../shared/proxy-settings.ts";
+import { completeProxyVariables } from "../shared/mod.ts";
 import { restartIfSmall } from "./small-memory.ts";
 
 restartIfSmall();

@@ -1,5 +1,5 @@
 import "./compile-cache.ts";
-import { completeProxyVariables } from "../shared/proxy-settings.ts";
+import { completeProxyVariables } from "../shared/mod.ts";
 import { restartIfSmall } from "./small-memory.ts";
 
 restartIfSmall();
