@@ -79,7 +79,7 @@ function MemberRow({ member, cluster }: { readonly member: Member; readonly clus
           >
             Make leader
           </Button>
-        )}{" "}
+        )}
         {cluster.nodes.length > 1 && <RoleButton id={id} voter={member.voter} />}
       </td>
     </tr>

@@ -168,6 +168,10 @@ export class RaftSafety {
     const { mirror, members } = this.#record(name);
     const dir = members.find(({ id }) => id === name)?.dataDirId;
     if (dir !== undefined) this.#lost.set(`${name}/${dir}`, mirror);
+    this.#forget(name);
+  }
+
+  #forget(name: string): void {
     this.#records.delete(name);
     this.#promises.wiped(name);
     this.#probes.wiped(name);
@@ -189,7 +193,8 @@ export class RaftSafety {
     if (!path.endsWith("/damaged/raft/node.json.new")) return;
     if (this.membersOf(name).some(({ id, voter }) => id === name && voter))
       this.#fail("promises outlive crashes", `the voter ${name} has set its data aside`);
-    this.wiped(name);
+    // It keeps its data directory ID and may be promoted, so only its new log counts from now on.
+    this.#forget(name);
   }
 
   engineOutput(name: string, message: FromEngine): void {
