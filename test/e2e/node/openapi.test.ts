@@ -34,6 +34,8 @@ const permissions = [
   "snapshot",
   "optimize",
   "remove",
+  "promote",
+  "demote",
   "status",
   "ready",
   "leader-ops",
@@ -279,7 +281,7 @@ test.for(runtimesFor("bun"))("every operation's responses on %s match /openapi.j
   for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runTokens, runWorkload, runOthers])
     await run(api);
   await runOutbox(api, first.url);
-  const ofCluster = ["stepDown", "removeNode"];
+  const ofCluster = ["stepDown", "removeNode", "promoteNode", "demoteNode"];
   for (const { operationId: id } of api.operations)
     if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);
 
@@ -294,6 +296,8 @@ test.for(runtimesFor("bun"))("every operation's responses on %s match /openapi.j
   await api.call("execute", "redirect", { url: second.url, status: 301 });
   await eventually(() => api.call("stepDown", "wait", { body: { id: second.id } }));
   await eventually(() => api.call("removeNode", "", { body: { id: "unknown" } }));
+  await eventually(() => api.call("promoteNode", "", { body: { id: second.id } }));
+  await eventually(() => api.call("demoteNode", "", { body: { id: "unknown" }, status: 404 }));
   await second.kill();
   for (const query of ["nonvoters", "ver=2", "guests"]) await api.call("listNodes", query);
   await api.call("getCluster");
