@@ -11,6 +11,7 @@ function optionsOf(path: string): Options {
     associative: parameters.has("associative"),
     blobArray: parameters.has("blob_array"),
     pretty: parameters.has("pretty"),
+    errors: undefined,
     dbTimeoutMs: parameters.has("db_timeout") ? 5000 : 0,
   };
 }

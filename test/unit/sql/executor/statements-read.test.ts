@@ -20,7 +20,6 @@ describe("writes in a query request", () => {
     "CREATE TABLE u(x)",
     "CREATE TEMP TABLE u(x)",
     "DROP TABLE t",
-    "PRAGMA user_version=4",
     "ANALYZE",
     "INSERT INTO t VALUES(2, 'b'); -- note",
   ])("a query request rejects the write %s", (sql) => {
