@@ -233,8 +233,8 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["ports", "storage/files"],
   },
   service: {
-    modules: ["sql/results", "base"],
-    types: ["ports", "sql/request", "storage/log", "storage/rows", "storage/work", "storage/writer", "sql/statistics"],
+    modules: ["sql/request", "sql/results", "base"],
+    types: ["ports", "storage/log", "storage/rows", "storage/work", "storage/writer", "sql/statistics"],
   },
   "requests/audit": { modules: ["base", "ports"], types: ["auth", "service", "sql/statistics"] },
   "requests/local": {
