@@ -39,7 +39,7 @@ test.each([
   await expect(login(given, { "/enc": encryptedKey, "/binary": "0\0\0\x01" })).rejects.toThrow(message);
 });
 
-test.each([
+test.each<readonly [string, string | null]>([
   ["AA+A", null],
   ["AA A", null],
   ["ssh-ed25519 AA+A", null],
