@@ -52,7 +52,7 @@ test.each(runtimesFor("bun"))(
 );
 
 test.each([
-  ["s3://bucket", "the URL needs a prefix"],
+  ["s3://bucket?ca-file=/missing.pem", "caFile: open /missing.pem: no such file or directory"],
   ["ftp://host/folder", "the URL must be s3://BUCKET/PREFIX"],
 ])("a node refuses to start with the invalid -replicate URL %s", async (url, message) => {
   const dir = join(workspace(), "data");
