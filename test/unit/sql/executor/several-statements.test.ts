@@ -72,7 +72,7 @@ describe("a string that returns rows and contains a write", () => {
   ])("%s counts as a write", (sql, check, expected) => {
     const made = openTableT(sqlite, false, [insert(1)]);
     const body = [`SELECT 1; ${sql}; ${newest}`];
-    expect(made.query(body)).toBe(entries(refused));
+    expect(made.query(body)).toBe(entries('{"error":"not authorized"}'));
     expect(made.request(body)).toBe(entries(idEntry(1)));
     expect(rows(made, check)).toBe(expected);
   });
