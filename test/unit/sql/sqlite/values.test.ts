@@ -154,3 +154,20 @@ test("a prepared statement reports each column's name, declared type and table",
   ]);
   expect(info("INSERT INTO typed VALUES(1,2,3)")).toEqual([]);
 });
+
+test("values replace their parameters in the expanded SQL only if SQLite has little to read for that", () => {
+  const expanded = (uses: number, bound: Value): string | null => {
+    const statement = prepare(writer, `SELECT 1 IN (${Array(uses).fill("?1")})`);
+    bind(statement, [bound]);
+    const sql = statement.expandedSql(16_384);
+    statement.release();
+    return sql;
+  };
+  // SQLite prints a text only up to a NUL, so the result would fit, and only the estimate of the work can refuse it.
+  expect(expanded(2_000, `\0${"a".repeat(10_000)}`)).toBeNull();
+  expect(expanded(2_000, new Uint8Array(1_000_000))).toBeNull();
+  // This statement is too long for the cache.
+  expect(expanded(100_000, new Uint8Array(1_000_000))).toBeNull();
+  expect(expanded(2_000, "a")).toBe(`SELECT 1 IN (${Array(2_000).fill("'a'")})`);
+  expect(expanded(1, "a".repeat(16_000))).toBe(`SELECT 1 IN ('${"a".repeat(16_000)}')`);
+});
