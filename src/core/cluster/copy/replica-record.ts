@@ -48,7 +48,10 @@ export const mayVote = (config: Config, cluster: ClusterState, identity: Identit
 
 /** Returns whether the node is known never to vote, without reading its log. */
 export const isRecordedReplica = (files: Files, { voter, dataDir }: Config): boolean =>
-  !voter && files.exists(recordOf(dataDir)) && !files.exists(`${dataDir}/raft/peers.json`);
+  !voter &&
+  files.exists(recordOf(dataDir)) &&
+  !files.exists(pledgeOf(dataDir)) &&
+  !files.exists(`${dataDir}/raft/peers.json`);
 
 export function readRecord(files: Files, dir: string): StoredRecord {
   const parsed = parseJson(readLenientText(files, recordOf(dir)) ?? "{}");

@@ -58,6 +58,12 @@ test.for([
   },
 );
 
+test("a pledge counts although a crash or an earlier release has left the replica record beside it", () => {
+  const files = replicaDisk();
+  replaceText(files, "/data/raft/pledge", "1 5", "synced");
+  expect(markDamaged(files, config)).toBe(false);
+});
+
 const noMarks = { superseded: false, damaged: false, setAside: false, replacement: false };
 const plain = { type: "start", damagedData: "none", discardsSuperseded: false, outdated: "none" };
 
