@@ -45,7 +45,7 @@ describe("forbidden imports", () => {
     ["src/core/storage/writer/a.ts", `import { z } from "zod";`, `may not import the package "zod"`],
     ["src/core/storage/writer/a.ts", `import { x } from "../../../runtime/node/files.ts";`, "core imports core only"],
     ["src/core/storage/writer/a.ts", `import { x } from "../../../runtime/shared/mod.ts";`, "core imports core only"],
-    ["src/core/service/a.ts", `import { runQuery } from "../sql/request/mod.ts";`, `write "import type"`],
+    ["src/core/service/a.ts", `import { delay } from "../ports/mod.ts";`, `write "import type"`],
     ["src/core/fog/mod.ts", `/** fog: nobody knows. */`, "module fog is not listed yet"],
     ["src/core/storage/writer/mod.ts", `export {};`, "begin with the module's purpose"],
     ["src/core/peers/wire/frames.ts", `export {};`, "module peers/wire has no entry"],
