@@ -1,5 +1,6 @@
 import { done, failed, type JsonObject, type Outcome, plainMessage } from "../base/mod.ts";
 import {
+  analyzeCandidates,
   type DatabaseCommand,
   type DatabaseCommandReply,
   type OptimizedDatabase,
@@ -142,7 +143,20 @@ export class OwnSql {
   }
 
   /** Runs `refreshStatistics` in the database that the options name, and returns its number of tables. */
-  async optimize(requestOptions: RequestOptions, limit?: number): Result<number> {
+  optimize(requestOptions: RequestOptions): Result<number> {
+    const kind = requestOptions.options.database === undefined ? "default" : "named";
+    return this.#updateStatistics(requestOptions, (db) => refreshStatistics(db, kind));
+  }
+
+  /** Runs `analyzeCandidates` in the database that the options name, and returns its number of tables. */
+  analyze(requestOptions: RequestOptions, limit: number): Result<number> {
+    return this.#updateStatistics(requestOptions, (db) => analyzeCandidates(db, limit));
+  }
+
+  async #updateStatistics(
+    requestOptions: RequestOptions,
+    update: (db: OptimizedDatabase) => Promise<number>,
+  ): Result<number> {
     const db: OptimizedDatabase = {
       query: async (sql) => orThrow(await this.query([sql], requestOptions)),
       execute: async (texts) => {
@@ -151,9 +165,7 @@ export class OwnSql {
       },
     };
     try {
-      return done(
-        await refreshStatistics(db, requestOptions.options.database === undefined ? "default" : "named", limit),
-      );
+      return done(await update(db));
     } catch (thrown) {
       if (thrown instanceof OwnSqlError) return failed(thrown.failure);
       throw thrown;

@@ -157,7 +157,7 @@ export const parameters = {
   by: query(choice("db"), "Sums the statements of each database."),
   "limit.optimize": query(
     { ...upTo(2 ** 31 - 1), minimum: 0 },
-    "About this many rows of each index are read; 2,000 by default, and all of them with 0.",
+    "About this many rows of each index are read; 1,000 by default, and all of them with 0.",
   ),
   "limit.statements": query(upTo(10_000), "The number of rows; 100 by default."),
 

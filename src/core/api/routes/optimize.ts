@@ -1,4 +1,4 @@
-/** `/db/optimize`: refreshes the planner's statistics now, as `-auto-optimize-int` does at intervals. */
+/** `/db/optimize`: refreshes the planner's statistics now. As in rqlite, and unlike `-auto-optimize-int`, it also analyzes small tables. */
 
 import { housekeeper, internalOptions, OwnSql, refusalOf } from "../../service/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
@@ -6,13 +6,14 @@ import { type ApiHandler, refuse, send, textError } from "../http/mod.ts";
 
 /** SQLite keeps `analysis_limit` in a 32-bit integer. */
 const limitMax = 2 ** 31 - 1;
+const limitDefault = 1_000;
 
 export const optimize: ApiHandler = async (c) => {
   const { service, parameters, caller } = c.var;
   const text = c.req.query("limit");
   if (text !== undefined && !/^[+-]?\d+$/.test(text)) return send(c, textError(400, "limit is not a valid integer"));
-  const limit = text === undefined ? undefined : Number(text);
-  if (limit !== undefined && (limit < 0 || limit > limitMax))
+  const limit = text === undefined ? limitDefault : Number(text);
+  if (limit < 0 || limit > limitMax)
     return send(c, textError(400, `invalid analysis limit: ${text}: expected 0 to ${limitMax}`));
 
   const asked = parameters.requestOptions.execute.options;
@@ -20,7 +21,7 @@ export const optimize: ApiHandler = async (c) => {
   // A follower can't forward the statements, because the leader would ask for the permission `execute`.
   const onLeader = { ...internalOptions("weak", options, parameters.timeoutMs), redirect: true };
   const sql = new OwnSql(service, { ...housekeeper, isClosed: () => caller.isClosed() });
-  const tables = await sql.optimize(onLeader, limit);
+  const tables = await sql.analyze(onLeader, limit);
   if (tables.ok) return c.body(`${JSON.stringify({ tables_optimized: tables.value })}\n`);
   if (tables.error.type === "redirect" && !parameters.redirect)
     return send(c, textError(503, "not leader: send this request to the leader, or add the parameter redirect"));

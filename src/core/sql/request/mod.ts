@@ -67,7 +67,7 @@ export {
   leaseWaitMs,
   parseLeaseTerms,
 } from "./lease-request.ts";
-export { type OptimizedDatabase, optimizedBytesMin, refreshStatistics } from "./optimization.ts";
+export { analyzeCandidates, type OptimizedDatabase, optimizedBytesMin, refreshStatistics } from "./optimization.ts";
 export {
   advanceMark,
   decodeOutboxAnswer,

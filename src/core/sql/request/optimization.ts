@@ -22,7 +22,7 @@ const tablesPerRequest = 50;
 const candidatesSql = "PRAGMA main.optimize=0x10003";
 const candidate = /^ANALYZE "main"\."(.*)"$/s;
 /** The `analysis_limit` of `PRAGMA optimize`. */
-const limitDefault = 2_000;
+const analysisLimit = 2_000;
 /** Creates `sqlite_stat1` if it is missing, and makes all connections load it. */
 const reloadSql = "ANALYZE main.sqlite_schema";
 const tablesSql =
@@ -42,16 +42,11 @@ type DatabaseKind = "default" | "named";
 
 /**
  * Analyzes the large tables that need it, and replaces the statistics of small ones by their sizes, unless they still fit. A named database
- * gets no sizes, because each row of statistics makes a switch to it more expensive. `limit` is the approximate number of rows to read
- * of each index, or 0 for all. Returns the number of tables whose statistics have changed.
+ * gets no sizes, because each row of statistics makes a switch to it more expensive. Returns the number of tables whose statistics have
+ * changed.
  */
-export async function refreshStatistics(
-  db: OptimizedDatabase,
-  kind: DatabaseKind = "named",
-  limit = limitDefault,
-): Promise<number> {
-  const listed = await db.execute([candidatesSql]);
-  const candidates = new Set(listed.flatMap(([sql]) => candidate.exec(`${sql}`)?.[1]?.replaceAll('""', '"') ?? []));
+export async function refreshStatistics(db: OptimizedDatabase, kind: DatabaseKind = "named"): Promise<number> {
+  const candidates = new Set(await candidatesOf(db));
   const tables = kind === "named" ? [...candidates] : (await db.query(tablesSql)).map(([name]) => `${name}`);
   if (tables.length === 0) return 0;
   const recorded = await recordedRows(db);
@@ -67,16 +62,36 @@ export async function refreshStatistics(
       const table = `${name}`;
       if (Number(rows) < analyzedRowsMin)
         return changesForSmall(table, Number(rows), recorded.get(foldCase(table)), recordsSizes);
-      return candidates.has(table) ? [`ANALYZE main.${quotedName(table)}`] : [];
+      return candidates.has(table) ? [analyzeSql(table)] : [];
     });
     const creation = recordsSizes && recorded.size === 0 ? [reloadSql] : [];
     const changed = changes.filter((statements) => statements.length > 0);
     if (changed.length > 0)
-      await db.execute([`PRAGMA analysis_limit=${limit}`, ...creation, ...changed.flat(), reloadSql]);
+      await db.execute([`PRAGMA analysis_limit=${analysisLimit}`, ...creation, ...changed.flat(), reloadSql]);
     changedCount += changed.length;
   }
   return changedCount;
 }
+
+/**
+ * Analyzes the tables that `PRAGMA optimize` would, small ones included, and returns their number. `limit` is the approximate number of
+ * rows to read of each index, or 0 for all.
+ */
+export async function analyzeCandidates(db: OptimizedDatabase, limit: number): Promise<number> {
+  const tables = await candidatesOf(db);
+  for (let from = 0; from < tables.length; from += tablesPerRequest) {
+    const some = tables.slice(from, from + tablesPerRequest);
+    await db.execute([`PRAGMA analysis_limit=${limit}`, ...some.map(analyzeSql)]);
+  }
+  return tables.length;
+}
+
+async function candidatesOf(db: OptimizedDatabase): Promise<readonly string[]> {
+  const listed = await db.execute([candidatesSql]);
+  return listed.flatMap(([sql]) => candidate.exec(`${sql}`)?.[1]?.replaceAll('""', '"') ?? []);
+}
+
+const analyzeSql = (table: string): string => `ANALYZE main.${quotedName(table)}`;
 
 const countSql = (table: string): string =>
   `SELECT ${quotedText(table)} AS name, count(*) FROM (SELECT 1 FROM main.${quotedName(table)} LIMIT ${analyzedRowsMin})`;

@@ -27,6 +27,20 @@ test("/db/optimize analyzes the tables of one database that need it, as far as t
   expect(await acme.query("SELECT stat FROM sqlite_stat1")).toEqual([{ stat: expect.stringMatching(/^\d+ 101$/) }]);
 });
 
+test("/db/optimize analyzes small tables too, and counts each table once", async () => {
+  const { db, optimize } = await startNode();
+  const statistics = () => db.query("SELECT stat FROM sqlite_stat1 WHERE idx = 'tags_name'");
+  await db.exec(
+    "CREATE TABLE tags(name); CREATE INDEX tags_name ON tags(name); INSERT INTO tags VALUES (7), (7), (7), (7), (7)",
+  );
+  expect(await optimize("limit=1")).toBe('200 {"tables_optimized":1}\n');
+  expect(await statistics()).toEqual([{ stat: "5 2" }]);
+  await db.exec(`CREATE INDEX tags_again ON tags(name); CREATE TABLE "a""b"(x UNIQUE); INSERT INTO "a""b" VALUES (1)`);
+  expect(await optimize("limit=0")).toBe('200 {"tables_optimized":2}\n');
+  expect(await optimize("")).toBe('200 {"tables_optimized":0}\n');
+  expect(await statistics()).toEqual([{ stat: "5 5" }]);
+});
+
 test("/db/optimize refuses a bad limit or a missing database", async () => {
   const { optimize } = await startNode();
   for (const limit of ["", "xyz", "1.5"])
