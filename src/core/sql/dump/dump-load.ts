@@ -37,6 +37,7 @@ const decoder = new TextDecoder();
 const schemaRow =
   /^insert into sqlite_(?:schema|master) (?:\( type , name , tbl_name , rootpage , sql \) )?values \( x , x , x , 0 , (?:replace \( ){0,2}x (?:, x , char \( 1[03] \) \) ){0,2}\)$/;
 const createdTable = /^create table (\w+) \(/;
+const emptiedTable = /^delete from \w+$/;
 /** More than any of these patterns needs. */
 const tokensMax = 64;
 
@@ -162,6 +163,9 @@ export class DumpLoad {
     const owner = this.#ownerOf(/^table (.*) may not be dropped$/s.exec(refusal.message)?.[1]);
     // `finish` notices a lost shadow table only if the module checks its integrity, which an extension may not.
     if (owner !== undefined && innerEndings(owner.sql) !== null) return this.#keepOnlyDefinition(owner);
+    const emptied = emptiedTable.test(code) ? /^table (.*) may not be modified$/s.exec(refusal.message) : null;
+    const refilled = this.#ownerOf(emptied?.[1]);
+    if (refilled !== undefined && innerEndings(refilled.sql) !== null) return this.#emptyInnerTables(refilled);
     if (refusal.message.startsWith("cannot create INSTEAD OF trigger on table"))
       return done(this.#viewTriggers.push(statement));
     // Adminer puts MySQL's `DELIMITER ;;` and `DELIMITER ;` around triggers, and lists the indexes that UNIQUE constraints create.
@@ -206,6 +210,17 @@ export class DumpLoad {
     this.#added.add(name);
     const row = `'table', ${quotedText(name)}, ${quotedText(name)}, 0, ${quotedText(sql)}`;
     return this.#connection.runOnSchema(`INSERT INTO main.sqlite_schema VALUES(${row})`);
+  }
+
+  /** rqlite creates a virtual table, and then empties and fills each of its shadow tables. This empties all, and leaves them writable. */
+  #emptyInnerTables(table: VirtualTable): Outcome<unknown, SqlError> {
+    const names = innerEndings(table.sql)?.map((ending) => quotedText(`${table.name}_${ending}`));
+    const definitions = this.#connection.firstColumn(
+      `SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name COLLATE NOCASE IN (${names})`,
+    );
+    let ran = this.#keepOnlyDefinition(table);
+    for (const sql of definitions) if (ran.ok) ran = untrustedColumn(this.#connection, sql);
+    return ran;
   }
 
   /** Whether a virtual table has already run this exact CREATE TABLE for a shadow table, which `.schema` lists anyway. */

@@ -107,8 +107,17 @@ CREATE VIEW "catalog" AS SELECT title FROM books;
   }
 });
 
+type Database = Awaited<ReturnType<typeof startNode>>["db"];
+
+async function insertsOf(db: Database, table: string): Promise<readonly string[]> {
+  const columns = await db.query<{ name: string }>(`SELECT name FROM pragma_table_info('${table}')`);
+  const values = columns.map((column) => `quote("${column.name}")`);
+  const rows = await db.query<{ row: string }>(`SELECT concat_ws(',', ${values}) AS row FROM "${table}"`);
+  return rows.map(({ row }) => `INSERT INTO "${table}" VALUES (${row});`);
+}
+
 /** Dumps a database as Adminer does: by name, with the rows of a virtual table and then its shadow tables. */
-async function adminerDump(db: Awaited<ReturnType<typeof startNode>>["db"]): Promise<string> {
+async function adminerDump(db: Database): Promise<string> {
   const parts = ["-- Adminer 6.3.5 SQLite 3.46.1 dump"];
   const schema = await db.query<{ type: string; name: string; sql: string }>(
     "SELECT type, name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' ORDER BY tbl_name, type",
@@ -118,11 +127,7 @@ async function adminerDump(db: Awaited<ReturnType<typeof startNode>>["db"]): Pro
       parts.push(`DELIMITER ;;\n${sql};;\nDELIMITER ;`);
       continue;
     }
-    parts.push(`DROP TABLE IF EXISTS "${name}";`, `${sql};`);
-    const columns = await db.query<{ name: string }>(`SELECT name FROM pragma_table_info('${name}')`);
-    const values = columns.map((column) => `quote("${column.name}")`);
-    const rows = await db.query<{ row: string }>(`SELECT concat_ws(',', ${values}) AS row FROM "${name}"`);
-    parts.push(...rows.map(({ row }) => `INSERT INTO "${name}" VALUES (${row});`));
+    parts.push(`DROP TABLE IF EXISTS "${name}";`, `${sql};`, ...(await insertsOf(db, name)));
   }
   return parts.join("\n");
 }
@@ -146,5 +151,38 @@ test.each(["", ", content=notes, content_rowid=id", ", content=''"])(
     for (const partial of ["DROP TABLE search_data", body.slice(0, body.indexOf('DROP TABLE IF EXISTS "search_idx"'))])
       expect(await ask("/db/load", { method: "POST", body: partial })).toMatch(/^400 .*virtual table search: /);
     expect(await db.query(matches)).toEqual([{ id: 5 }, { id: 12 }]);
+  },
+);
+
+/** Dumps virtual tables as rqlite does: it creates each, and then replaces the rows of its shadow tables. */
+async function rqliteDump(db: Database): Promise<string> {
+  const parts = ["PRAGMA foreign_keys=OFF;", "BEGIN TRANSACTION;"];
+  const tables = await db.query<{ type: string; name: string; sql: string }>(
+    `SELECT list.type, name, sql FROM pragma_table_list AS list JOIN sqlite_schema USING (name)
+      WHERE list.type <> 'table' ORDER BY name`,
+  );
+  for (const { type, name, sql } of tables)
+    parts.push(...(type === "virtual" ? [`${sql};`] : [`DELETE FROM "${name}";`, ...(await insertsOf(db, name))]));
+  return [...parts, "COMMIT;"].join("\n");
+}
+
+test.each(["", ", content=''", ", columnsize=0"])(
+  "rqlite's dump of an R-Tree and an FTS5 table with the options %j loads, unless it lacks a shadow table",
+  async (options) => {
+    const source = await startNode();
+    await source.db.exec(`CREATE VIRTUAL TABLE search USING fts5(body${options});
+      INSERT INTO search(rowid, body) VALUES(5, 'green tea'), (9, 'black coffee');
+      CREATE VIRTUAL TABLE spans USING rtree(id, low, high); INSERT INTO spans VALUES(1, 1, 2), (2, 5, 6)`);
+    const body = await rqliteDump(source.db);
+    const { db, ask } = await startNode();
+    const load = (sql: string): Promise<string> => ask("/db/load", { method: "POST", body: sql });
+    expect(await load(body.replace(/^INSERT INTO "search_data".*/gm, ""))).toMatch(/^400 .*virtual table search: /);
+    expect(await load(body)).toMatch(/^200 /);
+    await db.exec("INSERT INTO search(rowid, body) VALUES(12, 'mint tea')");
+    for (const table of ["search_data", "search_config", "spans_node", "spans_parent"])
+      expect(await load(`DELETE FROM ${table}`)).toMatch(/^400 .*virtual table /);
+    expect(await load("DELETE FROM search_data WHERE id = 1")).toMatch(/^400 .*may not be modified/);
+    expect(await db.query("SELECT rowid AS id FROM search('tea') ORDER BY rowid")).toEqual([{ id: 5 }, { id: 12 }]);
+    expect(await db.query("SELECT id FROM spans WHERE low > 3")).toEqual([{ id: 2 }]);
   },
 );
