@@ -33,15 +33,16 @@ export function Plot({ label, pieces, axis, marks = [], format }: Props): VNode 
   const points = pieces.flat();
   const ticks = ticksFor(points.map(({ value }) => value));
   const tickTexts = ticks.map((tick) => tick.toLocaleString("en", { maximumFractionDigits: 8 }));
-  const [low = 0, high = 1, first = 0, last = 1] = [ticks[0], ticks.at(-1), axis[0]?.place, axis.at(-1)?.place];
+  const low = ticks[0] ?? 0;
+  const high = ticks.at(-1) ?? 1;
+  const first = axis[0]?.place ?? 0;
+  const last = axis.at(-1)?.place ?? 1;
   // Names stand in the middle below their points.
   const namePx = 7 * Math.max(...axis.map(({ name }) => name.length));
-  const [left, right, top, bottom] = [
-    Math.max(namePx / 2, ...tickTexts.map(({ length }) => 12 + 8 * length)),
-    width - 4 - namePx / 2,
-    28,
-    height - 28,
-  ];
+  const left = Math.max(namePx / 2, ...tickTexts.map(({ length }) => 12 + 8 * length));
+  const right = width - 4 - namePx / 2;
+  const top = 28;
+  const bottom = height - 28;
   const x = ({ place }: Place): number => left + ((right - left) * (place - first)) / (last - first || 1);
   const y = (value: number): number => bottom - ((bottom - top) * (value - low)) / (high - low);
   const nearest = (px: number): Point | undefined =>

@@ -29,7 +29,8 @@ function Bars(props: Props): VNode {
   const values = rows.map((row) => numberOf(row[props.measure]));
   // A round end stays in place, so the longest bar grows, too.
   const ticks = ticksFor(values.map((value) => value || 0));
-  const [low = 0, high = 1] = [ticks[0], ticks.at(-1)];
+  const low = ticks[0] ?? 0;
+  const high = ticks.at(-1) ?? 1;
   const share = (value: number): string => `${(100 * value) / (high - low)}%`;
   const format = formatOf(props);
   return (
