@@ -16,7 +16,7 @@ import type { NodeHost } from "../host/mod.ts";
 
 const pauseMs = 50;
 const askMsMax = 2_000;
-const outdated = "configuration change in progress";
+export const inProgress = "configuration change in progress";
 
 /** The flags for work that only the leader does, and that would stop unnoticed under a leader without them. */
 const leaderFlagsOf = ({ webhook, replicate, autoBackupFile }: Config): readonly string[] =>
@@ -68,7 +68,7 @@ export class RoleChanges {
   async #step(change: RoleChange, id: NodeId, limit: WaitLimit): Promise<Step> {
     const { cluster, node } = this.#host;
     if (cluster.role !== "leader") return { type: "not-leader" };
-    if (cluster.configurationIndex > node.commitIndex) return { type: "waiting", reason: outdated };
+    if (cluster.configurationIndex > node.commitIndex) return { type: "waiting", reason: inProgress };
     const member = memberOf(cluster.configuration, id);
     if (member === undefined) return { type: "refused", reason: protocolTexts.noSuchNode };
     const voter = change === "promote";
@@ -77,9 +77,9 @@ export class RoleChanges {
     const obstacle = voter ? await this.#preparePromotion(member, limit) : await this.#prepareDemotion(member, limit);
     if (obstacle !== null) return obstacle;
     const errorOf = (): string | null =>
-      cluster.term === term && cluster.configurationIndex === configurationIndex ? null : outdated;
+      cluster.term === term && cluster.configurationIndex === configurationIndex ? null : inProgress;
     const end = await this.#local.cluster.change({ type: "put", member: { ...member, voter } }, limit, errorOf);
-    return end.type === "refused" && end.reason === outdated ? { type: "waiting", reason: outdated } : end;
+    return end.type === "refused" && end.reason === inProgress ? { type: "waiting", reason: inProgress } : end;
   }
 
   /** Returns null once the replica has caught up and given its pledge. */
