@@ -36,8 +36,9 @@ const common = {
 
 /** Slow tests that depend on durations, keep the disk busy, or write generated source that others run. */
 const alone = [
-  "test/e2e/node/{release,streaming}.long.test.ts",
-  "test/e2e/cluster/{catching-up,slow-voters}.long.test.ts",
+  "test/e2e/deployment/release.long.test.ts",
+  "test/e2e/requests/streaming.long.test.ts",
+  "test/e2e/clustering/{catching-up,slow-voters}.long.test.ts",
 ];
 
 const inProcessDirs = "test/{unit,integration,simulation,stress,repo}";

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { killUnderLoad } from "../../test/e2e/node/kills.ts";
+import { killUnderLoad } from "../../test/e2e/durability/kills.ts";
 import { type Cases, judge, readVerdicts } from "../../test/e2e/runtimes/verdicts.ts";
 import { ClusterProcess, MemberProcess } from "../../test/support/cluster-process.ts";
 import { execute, postFile, query, queryNumber } from "../../test/support/http-calls.ts";

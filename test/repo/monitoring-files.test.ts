@@ -7,7 +7,7 @@ const read = (path: string): string => readFileSync(join(import.meta.dirname, ".
 const page = read("docs/monitoring.md");
 const metrics = read("docs/reference/metrics.md");
 
-// `test/e2e/node/monitoring-page.test.ts` compares the page's list with a node's answer.
+// `test/e2e/monitoring/monitoring-page.test.ts` compares the page's list with a node's answer.
 test.each(["deploy/alerts.yaml", "deploy/grafana-dashboard.json"])(
   "every metric that %s uses is a documented one",
   (path) => {

@@ -7,9 +7,12 @@ const longest = [
   "/test/e2e/runtimes/",
   "/test/e2e/upgrade/",
   "/test/e2e/clients/",
-  "/test/e2e/cluster/leases.",
+  "/test/e2e/library/leases.",
   "/test/e2e/browser/",
-  "/test/e2e/cluster/",
+  "/test/e2e/clustering/",
+  "/test/e2e/edge/",
+  "/test/e2e/exactly-once/",
+  "/test/e2e/backups/",
   "",
 ];
 

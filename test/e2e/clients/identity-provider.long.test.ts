@@ -11,7 +11,7 @@ import { freePort } from "../../support/free-port.ts";
 import { cachedDir } from "../../support/package-cache.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { admin, callWith, createToken, keyedFlags } from "../cluster/keyed-calls.ts";
+import { admin, callWith, createToken, keyedFlags } from "../exactly-once/keyed-calls.ts";
 import { npmInstall } from "./packages.ts";
 
 const provider = "oidc-provider@9.5.1";

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { startNode } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { startCollector } from "../node/otlp-collector.ts";
+import { startCollector } from "../monitoring/otlp-collector.ts";
 import { Child, runtimes } from "./child.ts";
 
 /** Starts a proxy that refuses everything, and returns its URL and the hosts that it is asked for. */

@@ -138,7 +138,7 @@ test("locks stay exclusive and fencing tokens never decrease while holders and l
   const db = await open({ url, schema: "CREATE TABLE turns(fence, pid, held_ms)" });
   onTestFinished(() => db.close());
   const holders = (["node", "bun", "deno", "bun"] as const).map((runtime) => {
-    const [program = "", ...args] = commandFor(runtime, "test/e2e/cluster/lock-holder.ts");
+    const [program = "", ...args] = commandFor(runtime, "test/e2e/library/lock-holder.ts");
     const child = spawn(program, [...args, url], { stdio: ["ignore", "pipe", "inherit"] });
     onTestFinished(() => void child.kill("SIGKILL"));
     return child;

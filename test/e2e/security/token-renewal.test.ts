@@ -9,7 +9,7 @@ import { later, startCluster } from "../../support/cluster-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
-import { keyedFlags } from "./keyed-calls.ts";
+import { keyedFlags } from "../exactly-once/keyed-calls.ts";
 
 const lifeSeconds = 4;
 /** Longer than any token lasts. */

@@ -12,7 +12,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { anyRuntime } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
-import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
+import { admin, callWith, createToken, keyedFlags } from "../exactly-once/keyed-calls.ts";
 
 interface Client {
   readonly node: MemberProcess;

@@ -7,7 +7,7 @@ import { ask, eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { variant } from "../../support/variants.ts";
-import { blockWith, ProductionCluster, quoted } from "./production-cluster.ts";
+import { blockWith, ProductionCluster, quoted } from "../clustering/production-cluster.ts";
 
 const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
 const endless = `${numbers} SELECT max(i) FROM n`;

@@ -7,7 +7,7 @@ import { installed, packageDir } from "../../support/installed-package.ts";
 import { post, workspace } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
 import { variant } from "../../support/variants.ts";
-import { WebhookReceiver } from "../cluster/webhook-receiver.ts";
+import { WebhookReceiver } from "../changes/webhook-receiver.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const [node = ""] = commandFor("node", "");

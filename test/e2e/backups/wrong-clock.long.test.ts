@@ -4,7 +4,7 @@ import { ask, eventually, idleCluster, write } from "../../support/cluster-fixtu
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { WrongClock } from "../../support/wrong-clock.ts";
-import { restore } from "../node/restore-command.ts";
+import { restore } from "./restore-command.ts";
 
 const yearMs = 365 * 86_400_000;
 

@@ -9,7 +9,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { anyRuntime, runtimesFor } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
-import { fileOf } from "./application-files.ts";
+import { fileOf } from "../files/application-files.ts";
 
 const makeBackup = (): Uint8Array<ArrayBuffer> =>
   fileOf(`CREATE TABLE t (a INTEGER PRIMARY KEY, b);

@@ -15,7 +15,7 @@ import {
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 import { variant } from "../../support/variants.ts";
-import { fileWithNull } from "../node/application-files.ts";
+import { fileWithNull } from "../files/application-files.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";

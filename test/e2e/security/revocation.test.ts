@@ -7,7 +7,7 @@ import { eventually, idleCluster, later } from "../../support/cluster-fixture.ts
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
+import { admin, callWith, createToken, keyedFlags } from "../exactly-once/keyed-calls.ts";
 
 const all = { perms: ["all"] };
 const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT hex(zeroblob(5000)) FROM n";

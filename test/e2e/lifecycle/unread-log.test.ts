@@ -126,7 +126,7 @@ describe.each(runtimesFor("bun"))("on %s", (runtime) => {
 
   test.each(firstInCi(["exception", "rejection"]))("an uncaught %s is the log's last line", async (crash) => {
     const stream = new HeldStream("pipe");
-    const program = commandFor(runtime, "test/e2e/node/crashing-node.ts");
+    const program = commandFor(runtime, "test/e2e/lifecycle/crashing-node.ts");
     const raftFlags = ["-raft-addr", `localhost:${await freePort()}`];
     const prefix = [...stream.under, "env", `CRASH=${crash}`, ...program, ...raftFlags];
     const dir = join(workspace(), "data");
@@ -140,7 +140,7 @@ describe.each(runtimesFor("bun"))("on %s", (runtime) => {
   });
 
   async function runApplication(stream: HeldStream, file: string): Promise<string> {
-    const application = commandFor(runtime, "test/e2e/node/warning-application.ts");
+    const application = commandFor(runtime, "test/e2e/lifecycle/warning-application.ts");
     const [program = "", ...args] = [...stream.under, ...application, runtime, file];
     return (await promisify(execFile)(program, args)).stdout;
   }

@@ -50,7 +50,7 @@ interface Application {
 
 /** Starts an application in `cwd`. `adapt` changes its command line. */
 function startApplication(runtime: Runtime, cwd: string, adapt = (words: readonly string[]) => words): Application {
-  const [program = "", ...args] = adapt(commandFor(runtime, "test/e2e/node/directory-holder.ts"));
+  const [program = "", ...args] = adapt(commandFor(runtime, "test/e2e/durability/directory-holder.ts"));
   const child = spawn(program, [...args, packaged(runtime, "library").href], {
     cwd,
     stdio: ["pipe", "pipe", "inherit"],

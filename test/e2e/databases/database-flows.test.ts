@@ -10,8 +10,8 @@ import { postOf, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { anyRuntime } from "../../support/tier.ts";
 import { variant } from "../../support/variants.ts";
-import { restore } from "../node/restore-command.ts";
-import { WebhookReceiver } from "./webhook-receiver.ts";
+import { restore } from "../backups/restore-command.ts";
+import { WebhookReceiver } from "../changes/webhook-receiver.ts";
 
 // A request that waits for the wrong lock ends that lock's transaction after -tx-lock-max.
 const shared = sharedCluster([anyRuntime, anyRuntime], [...longRaftTimeouts, "-tx-idle-max=100s", "-tx-max=12"]);

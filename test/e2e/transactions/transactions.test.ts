@@ -15,7 +15,7 @@ import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
 import { anyRuntime } from "../../support/tier.ts";
-import { ChangeFollower } from "./change-follower.ts";
+import { ChangeFollower } from "../changes/change-follower.ts";
 
 /** A client that sends each request to another node. */
 class Transaction {

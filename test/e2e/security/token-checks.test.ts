@@ -13,7 +13,7 @@ import { pem } from "../../support/pem.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { isFullTier, runtimesFor } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
-import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
+import { admin, callWith, createToken, keyedFlags } from "../exactly-once/keyed-calls.ts";
 
 const endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c";
 const oneReader = [

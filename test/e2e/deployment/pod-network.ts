@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { packageDir } from "../../support/installed-package.ts";
-import { DnsServer } from "../cluster/dns-server.ts";
+import { DnsServer } from "../clustering/dns-server.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const domain = "default.svc.cluster.local";

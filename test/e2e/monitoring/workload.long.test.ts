@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { asAdmin } from "../../support/secured-cluster.ts";
 import { linkOf } from "../../support/slow-link.ts";
-import { expectKilobytes, hubAndDevice, insertKilobytes, newLink } from "./slow-links.ts";
+import { expectKilobytes, hubAndDevice, insertKilobytes, newLink } from "../clustering/slow-links.ts";
 
 /** Returns a query as an ORM writes it. Its hashes keep the table from compressing so well that its transfer would take no time. */
 function longQuery(number: number): string {

@@ -102,7 +102,7 @@ describe.each(runtimesFor("bun"))("the command line on %s", (runtime) => {
 
 describe("the name rqlited", () => {
   test("the executable requires a data directory argument when it is invoked as rqlited", () => {
-    const [program = "", ...args] = commandFor("node", "test/e2e/node/rqlited.ts");
+    const [program = "", ...args] = commandFor("node", "test/e2e/commands/rqlited.ts");
     const output = spawnSync(program, args, { encoding: "utf8", timeout: 120_000 });
     expect(output.stderr).toMatch(/failed to parse command-line flags: missing required argument: DataPath/);
     expect(output.status).toBe(1);

@@ -12,8 +12,8 @@ import { freePort } from "../../support/free-port.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { linkOf } from "../../support/slow-link.ts";
-import { newLink } from "../cluster/slow-links.ts";
-import { fileOf } from "./application-files.ts";
+import { newLink } from "../clustering/slow-links.ts";
+import { fileOf } from "../files/application-files.ts";
 
 type Runtime = Parameters<typeof commandFor>[0];
 

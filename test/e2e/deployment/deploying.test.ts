@@ -60,7 +60,7 @@ const canUnshare = spawnSync("unshare", [...namespaces, "ip", "link"]).status ==
 describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
   /** Runs a scenario of `containers-program.ts` and returns its output. */
   function run(scenario: string): string {
-    const program = commandFor("node", "test/e2e/node/containers-program.ts");
+    const program = commandFor("node", "test/e2e/deployment/containers-program.ts");
     const env = { ...process.env, TMPDIR: workspace() };
     const options = { env, encoding: "utf8", timeout: 280_000, killSignal: "SIGKILL" } as const;
     const { stdout, stderr } = spawnSync("unshare", [...namespaces, ...program, scenario], options);
