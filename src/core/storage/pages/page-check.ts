@@ -29,14 +29,22 @@ function startFastPath(): typeof fastPath {
 }
 
 /**
- * Whether `pageHash` equals the little-endian hash at offset `at` of `hashes`. The fast path allocates no bigints, which saves about a
- * tenth of the CPU time of an uncached `count(*)` on Bun.
+ * Whether `pageHash` equals the hash whose halves are at `at` of `halves`, the low one first. The fast path allocates no bigints, which
+ * saves about a tenth of the CPU time of an uncached `count(*)` on Bun. A `DataView` would be slow in code that is compiled ahead of time.
  */
-export function matchesPageHash(hasher: Hasher, pgno: number, page: Uint8Array, hashes: DataView, at: number): boolean {
+export function matchesPageHash(
+  hasher: Hasher,
+  pgno: number,
+  page: Uint8Array,
+  halves: Int32Array,
+  at: number,
+): boolean {
+  const low = halves[at] ?? 0;
+  const high = halves[at + 1] ?? 0;
   if (fastPath === null) {
     if (++checkedPages === pagesBeforeFastPath) fastPath = startFastPath();
-    return pageHash(hasher, pgno, page) === hashes.getBigUint64(at, true);
+    return pageHash(hasher, pgno, page) === ((BigInt(high >>> 0) << 32n) | BigInt(low >>> 0));
   }
   fastPath.bytes.set(page);
-  return fastPath.matches(page.length, pgno | 0, hashes.getInt32(at, true), hashes.getInt32(at + 4, true)) === 1;
+  return fastPath.matches(page.length, pgno | 0, low, high) === 1;
 }

@@ -10,7 +10,7 @@ const hasher = await createHasher();
 function matches(pgno: number, page: Uint8Array, hash: bigint): boolean {
   const hashes = new DataView(new ArrayBuffer(16));
   hashes.setBigUint64(8, hash, true);
-  return matchesPageHash(hasher, pgno, page, hashes, 8);
+  return matchesPageHash(hasher, pgno, page, new Int32Array(hashes.buffer), 2);
 }
 
 test("the committed WASM module matches the compiled page-check.wat", async () => {
