@@ -12,8 +12,8 @@ const mebibyte = 1024 * 1024;
 const firstBytes = 4 * mebibyte;
 /** The further limits: for an ordinary cache, and for a scan cache. */
 const stepsBytes = [16 * mebibyte, 64 * mebibyte];
-/** The share of misses that a step has to save. Random reads of 200 MB would save half as many with an ordinary cache. */
-const savedShareMin = 1 / 8;
+/** The share of misses that a step has to save. Saving a fifth gains only about 5 % of a read's time, for 12 MB in each thread. */
+const savedShareMin = 1 / 3;
 /** A step is taken once it is this many misses ahead of that share. They take about a millisecond, and are too many for mere chance. */
 const leadMissesMin = 256;
 /**

@@ -41,7 +41,7 @@ test("a page cache stays small under random reads of a large table, and grows as
   expect(cacheMib()).toBe(4);
   // Each page has to be read once in any case.
   const pageCount = (14 * mebibyte) / 4096;
-  expect(read(60_000, 14)).toBeLessThan(pageCount + 2_000);
+  expect(read(60_000, 14)).toBeLessThan(pageCount + 3_000);
   expect(read(10_000, 14)).toBe(0);
 });
 
