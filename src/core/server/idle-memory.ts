@@ -31,8 +31,8 @@ const grownBytesMin = 16 * 1024 * 1024;
  * Gives memory back to the system once the process is idle, or the node has stopped leading, which takes most of its SQL away. Idleness
  * goes by CPU time instead of requests, because that also covers replication, serving threads and the calls of an embedding application.
  *
- * WASM memory never shrinks, so the node replaces its SQLite instances, and opens their connections again at once. It discards its
- * compiled code only if it has little memory, or for a huge body.
+ * WASM memory never shrinks, so the node replaces the SQLite instances that have grown, and opens their connections again at once.
+ * It discards its compiled code only if it has little memory, or for a huge body.
  */
 export class IdleMemory {
   readonly #timers: IdleMemoryPorts["timers"];

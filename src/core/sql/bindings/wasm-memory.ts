@@ -50,6 +50,10 @@ export class WasmMemory {
     return this.hasLeak || this.#wasRefused || this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 
+  get isWorthReplacing(): boolean {
+    return this.isOnSmallNode || this.#sizeBytes > ordinaryBytes || this.isLarge;
+  }
+
   /** Grows `memory` by `pages` of 64 KiB, of which C has asked for `askedBytes`. Returns false if a limit prevents that. */
   grow(memory: WebAssembly.Memory, pages: number, askedBytes: number): boolean {
     const shared = this.#shared;

@@ -86,6 +86,11 @@ export class InlineReader extends ReaderView {
     return this.sessions.uses(this.sqlite);
   }
 
+  /** See `Sqlite`. */
+  get isWorthReplacing(): boolean {
+    return this.sqlite.isWorthReplacing;
+  }
+
   /** Resets the reader to the database file `base`, with an empty page index. */
   restart(base: BaseShape): void {
     const { files, dir, hasher } = this.parts;

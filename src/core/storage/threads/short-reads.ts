@@ -10,7 +10,16 @@ import { SessionScheduler } from "./session-scheduler.ts";
 /** The part of `InlineReader` that this file uses. */
 export type InlineReadWorker = Pick<
   InlineReader,
-  "add" | "restart" | "dropThrough" | "read" | "warmUp" | "query" | "sessions" | "hasSessions" | "close"
+  | "add"
+  | "restart"
+  | "dropThrough"
+  | "read"
+  | "warmUp"
+  | "query"
+  | "sessions"
+  | "hasSessions"
+  | "isWorthReplacing"
+  | "close"
 >;
 
 export interface ShortReadsParts {
@@ -260,7 +269,7 @@ export class ShortReads {
   async dropCaches(): Promise<void> {
     const { load, history } = this.#parts;
     const old = this.#reader;
-    if (old === null || old.hasSessions) return;
+    if (old === null || old.hasSessions || !old.isWorthReplacing) return;
     const start = await load().catch(() => null);
     // A session may have begun in the meantime.
     if (start === null || this.#reader !== old || old.hasSessions) return;

@@ -60,9 +60,10 @@ export class SqliteRecycler {
     if (this.#sqlite?.isLarge === true) this.replace(take, isUnused);
   }
 
-  /** Like `check`, whatever the instance's size. This is the only way to free its page caches. */
+  /** Like `check`, for any instance that is worth replacing. This is the only way to free its page caches. */
   replace(take: (sqlite: Sqlite) => void, isUnused?: () => boolean): void {
-    if (this.replacing !== null || this.#sqlite === null || (this.#retired > 0 && isUnused?.() !== true)) return;
+    if (this.replacing !== null || this.#sqlite?.isWorthReplacing !== true) return;
+    if (this.#retired > 0 && isUnused?.() !== true) return;
     // No closure here may capture the old instance, or its memory could not be collected when it is retired.
     const crashes = this.#crashes;
     this.replacing = this.#load()

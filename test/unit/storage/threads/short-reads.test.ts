@@ -31,6 +31,7 @@ class Simulation implements InlineReadWorker {
   nowMs = 0;
   tookMs = 0;
   hasSessions = false;
+  isWorthReplacing = true;
   idleThreads = 0;
   /** Bytes that each read loads from disk. Null if the system does not report them. */
   diskBytes: number | null = 0;
@@ -198,6 +199,13 @@ describe("scheduling of main-thread reads", () => {
     expect(harness.told).toEqual(["frames 1", "read at 1", "read at 1", "closed", "frames 1", "read at 1"]);
     expect(harness.warmUps).toEqual([0, 1]);
     expect(harness.events).toEqual(["joined at 0"]);
+  });
+
+  test("dropping caches keeps a reader that has not grown, so that the next read finds its pages", async () => {
+    const harness = await Simulation.loaded();
+    harness.isWorthReplacing = false;
+    await harness.reads.dropCaches();
+    expect(harness.told).not.toContain("closed");
   });
 
   test("an urgent internal query runs on the main thread after a commit of any size, even if client reads may not", async () => {

@@ -28,6 +28,21 @@ test("while a connection keeps a replaced SQLite instance alive, the new instanc
   expect([loadsAfterCheck(false), loadsAfterCheck(true)]).toEqual([2, 3]);
 });
 
+test("dropping caches replaces an instance only once it has grown, even if it is not large", async () => {
+  const memory = new ThreadMemory(new SqlMemory(256 * mib).share(), 192 * mib);
+  const load = vi.fn((): Promise<Sqlite> => startSqlite({ memory }));
+  const sqlite = await load();
+  const recycler = new SqliteRecycler(sqlite, load);
+  const connection = sqlite.openWriter(new MemoryStore(), { foreignKeys: false });
+  const isReplacedAfter = (valueBytes: number): boolean => {
+    rows(connection, `SELECT length(randomblob(${valueBytes}))`);
+    recycler.replace(vi.fn());
+    return recycler.replacing !== null;
+  };
+  expect([isReplacedAfter(4 * mib), isReplacedAfter(16 * mib), sqlite.isLarge]).toEqual([false, true, false]);
+  await recycler.replacing;
+});
+
 test("the writer's instance is replaced after a large sort, but only a few times in an hour of such sorts", async () => {
   let nowMs = 0;
   const sizeCheck = writerSizeChecks({ monotonicMs: () => nowMs });

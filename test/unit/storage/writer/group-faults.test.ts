@@ -15,6 +15,7 @@ async function limited(...pragmas: string[]): Promise<Sqlite> {
     version: inner.version,
     compileOptions: inner.compileOptions,
     isLarge: false,
+    isWorthReplacing: false,
     isOnSmallNode: false,
     schemaCacheBytes: 0,
     retire: () => undefined,
