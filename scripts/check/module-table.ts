@@ -293,6 +293,20 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["requests/deduplication", "metrics", "consensus/raft", "consensus/node"],
   },
+  "requests/node": {
+    modules: [
+      "base",
+      "ports",
+      "auth",
+      "sql/statistics",
+      "storage/work",
+      "service",
+      "requests/audit",
+      "requests/local",
+      "requests/deduplication",
+    ],
+    types: ["config", "consensus/node", "storage/threads", "requests/forwarding"],
+  },
   "requests/queue": {
     modules: ["base", "ports", "sql/results", "sql/request", "requests/local", "service"],
     types: ["config", "metrics", "requests/forwarding"],
@@ -330,7 +344,6 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/work",
       "storage/workers",
       "storage/threads",
-      "requests/local",
       "cluster/replication",
     ],
     types: [
@@ -342,7 +355,8 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/pages",
       "storage/files",
       "peers/transport",
-      "requests/audit",
+      "requests/local",
+      "requests/node",
     ],
   },
   "cluster/discovery": {
@@ -504,6 +518,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: [
       "cluster/identity",
       "requests/deduplication",
+      "requests/node",
       "auth",
       "storage/work",
       "storage/reader",
@@ -564,7 +579,8 @@ export const table: Readonly<Record<string, Module>> = {
       "cluster/identity",
       "cluster/copy",
       "requests/deduplication",
-      "requests/audit",
+      "requests/node",
+      "storage/threads",
       "sql/request",
       "base",
       "ports",

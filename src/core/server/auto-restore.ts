@@ -193,7 +193,7 @@ function restoredNode(
         if (checked.hasDatabases) await allowDatabases();
         checked.isContinuation = isContinuation;
         const fault = faultOf(await local.loads.install(checked));
-        if (isFirst && fault === null) host.recent.receipts.backdate(chosenMs);
+        if (isFirst && fault === null) host.store.recent.receipts.backdate(chosenMs);
         return fault;
       };
       const file: CheckedFile = { load, drop: () => checked.drop() };

@@ -7,10 +7,9 @@
  * - A **failure** only sends the responses that are ready. It leaves the log as a crash would.
  */
 import { messageOf } from "../base/mod.ts";
-import type { NodeHost } from "../cluster/host/mod.ts";
 import type { FormationOutcome } from "../cluster/membership/mod.ts";
 import { delay } from "../ports/mod.ts";
-import type { NodeBase } from "./node-stages.ts";
+import type { Built, NodeBase } from "./node-stages.ts";
 
 interface GracePeriods {
   /** For requests in flight and open transactions. */
@@ -85,7 +84,7 @@ export async function finishStop({ stages, monitoring, backups, profiles }: Node
 }
 
 /** Stops the host for a restart that began at the monotonic time `sinceMs`. `closeAtOnce` closes the rest. */
-export async function drainForRestart(base: NodeBase, host: NodeHost, sinceMs: number): Promise<void> {
+export async function drainForRestart(base: NodeBase, { host, services }: Built, sinceMs: number): Promise<void> {
   const { clock, timers } = base.ports;
   const { requestsMs, noticeMs, queueMs } = gracePeriods.restart;
   base.queue.flush();
@@ -93,7 +92,8 @@ export async function drainForRestart(base: NodeBase, host: NodeHost, sinceMs: n
   await base.stages.listening?.closeClients({ graceMs: requestsMs, noticeMs });
   await base.queue.close(Math.max(0, sinceMs + queueMs - clock.monotonicMs()));
   await base.stages.forming?.outbox?.close();
-  while (host.requestsInFlight > 0 && clock.monotonicMs() < sinceMs + requestsMs) await delay(timers, requestsPollMs);
+  while (services.requests.inFlight > 0 && clock.monotonicMs() < sinceMs + requestsMs)
+    await delay(timers, requestsPollMs);
   await host.stop();
 }
 

@@ -1,12 +1,10 @@
-import { loggedUserOf } from "../auth/mod.ts";
-import { present } from "../base/mod.ts";
 import { NodeHost, type NodeSizes, nodeSizes, recordRecovery } from "../cluster/host/mod.ts";
 import { settlePeers } from "../cluster/identity/mod.ts";
-import { StatementLog } from "../requests/audit/mod.ts";
+import { CancelTokenPool } from "../storage/threads/mod.ts";
 import { DirectReads } from "./handlers/mod.ts";
 import { IdleMemory } from "./idle-memory.ts";
 import { addGuestGauges } from "./monitoring/mod.ts";
-import { buildServices, type NodeServices } from "./node-services.ts";
+import { buildServices } from "./node-services.ts";
 import type { Built, Listening, NodeBase, Opened, Prepared } from "./node-stages.ts";
 import { repairedNodeError } from "./second-cluster.ts";
 
@@ -26,7 +24,8 @@ export function build(base: NodeBase, input: BuildInput): Built {
   const { credentials, joinAddresses, hasher } = input.prepared;
   const { clients } = input.listening;
   const sizes = sizesOf(base);
-  const host = startHost(base, input, sizes);
+  const cancelTokens = new CancelTokenPool();
+  const host = startHost(base, input, sizes, cancelTokens);
   let direct: DirectReads | undefined;
   const directReads = (): DirectReads => {
     direct ??= new DirectReads(host, ports.timers, threads);
@@ -34,6 +33,7 @@ export function build(base: NodeBase, input: BuildInput): Built {
   };
   const { services, guests } = buildServices({
     host,
+    cancelTokens,
     identity: input.opened.identity,
     credentials,
     joinAddresses,
@@ -43,7 +43,6 @@ export function build(base: NodeBase, input: BuildInput): Built {
     ports,
     hasher,
     log,
-    finished: () => servicesOf(base),
     createGuests: (hub) => clients?.createGuests(hub, hasher) ?? null,
     isRestoring: () => base.backups.isRestoring || host.copy.isLost,
     foundingRefusal: async (clusterId) =>
@@ -62,29 +61,26 @@ export function build(base: NodeBase, input: BuildInput): Built {
   return built;
 }
 
-const servicesOf = ({ stages }: NodeBase): NodeServices => present(stages.built, "the node is built").services;
-
 function sizesOf({ ports, config, sizes, threads }: NodeBase): NodeSizes {
   const usual = nodeSizes(config, ports.files.space(config.dataDir).freeBytes);
   // An application blocks on its embedded database anyway, so running its writes inline pays off sooner.
   return sizes ?? (threads === "onDemand" ? { ...usual, leaseAfterWrites: 4 } : usual);
 }
 
-function startHost(base: NodeBase, { prepared, opened, wasm, hostOpened }: BuildInput, sizes: NodeSizes): NodeHost {
+function startHost(
+  base: NodeBase,
+  { prepared, opened, wasm, hostOpened }: BuildInput,
+  sizes: NodeSizes,
+  cancelTokens: CancelTokenPool,
+): NodeHost {
   const { ports, config, log, life, monitoring } = base;
   const { identity, extensionFiles } = opened;
-  const statementLog = new StatementLog({
-    members: () => host.cluster.configuration,
-    userOf: loggedUserOf(prepared.credentials),
-    timers: ports.timers,
-    log,
-  });
   const host: NodeHost = new NodeHost(identity, {
     ports,
     config,
     sizes,
     log,
-    statementLog,
+    cancelTokens,
     queryLog: prepared.queryLog,
     wasm,
     extensionFiles,
@@ -94,8 +90,6 @@ function startHost(base: NodeBase, { prepared, opened, wasm, hostOpened }: Build
     startedMonotonicMs: base.startedMonotonicMs,
     threads: base.threads,
     damagePolicy: base.damagePolicy,
-    pieceWriter: () => servicesOf(base).local.loads.named,
-    requestsChecked: () => servicesOf(base).activity.check(),
     peersForced: (index) => settlePeers(ports.files, config, identity, index),
     replaced: life.restart,
     opened: () => {

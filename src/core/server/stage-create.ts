@@ -1,5 +1,4 @@
 import { stopOnDamage, withKnownVoters } from "../cluster/copy/mod.ts";
-import type { NodeHost } from "../cluster/host/mod.ts";
 import { QueuedWrites } from "../requests/queue/mod.ts";
 import { Backups } from "./backups.ts";
 import { CallerThreads } from "./caller-threads.ts";
@@ -7,6 +6,7 @@ import { ChangesWebhook } from "./changes-webhook.ts";
 import { ClientService } from "./handlers/mod.ts";
 import { MissingKey } from "./missing-key.ts";
 import { Monitoring, Profiles } from "./monitoring/mod.ts";
+import type { NodeServices } from "./node-services.ts";
 import type { NodeBase, NodeLife, NodeServerOptions, Stages } from "./node-stages.ts";
 import { OwnedPorts } from "./owned-ports.ts";
 
@@ -25,7 +25,7 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
   const missingKey = new MissingKey(config, log, closedPorts.length < 2);
   const profiles = new Profiles(ports, config);
   const monitoring = new Monitoring(ports, config, log, startedMs, {
-    host: () => openHostOf(stages),
+    open: () => openNodeOf(stages),
     collect: () => stages.listening?.clients?.threads?.measure(),
   });
   const { metrics, registry } = monitoring;
@@ -65,6 +65,6 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
   };
 }
 
-/** Returns the host while it accepts requests, and null before and after. */
-export const openHostOf = ({ built }: Readonly<Stages>): NodeHost | null =>
-  built?.host.isOpen === true ? built.host : null;
+/** Returns the node while its host accepts requests, and null before and after. */
+export const openNodeOf = ({ built }: Readonly<Stages>): NodeServices | null =>
+  built?.host.isOpen === true ? built.services : null;

@@ -9,6 +9,7 @@ import { GuestOutbox } from "./guest-outbox.ts";
 import { isMarkedSecured } from "./missing-key.ts";
 import type { NodeBase, PeerAccess, Prepared } from "./node-stages.ts";
 import { exposureOf, type PeerSecurity, securePeers } from "./peer-security.ts";
+import { openNodeOf } from "./stage-create.ts";
 import { CatalogueFacts } from "./tokens/mod.ts";
 
 /** Reads and checks what the configuration names: keys, certificates, users, and plans for backups. It opens no port. */
@@ -30,12 +31,9 @@ export async function prepare(base: NodeBase): Promise<Outcome<Prepared>> {
   const hasher = await createHasher();
   const peers = await (config.hub === null ? prepareMember(base, hasher) : prepareGuest(base, config.hub, hasher));
   if (!peers.ok) return peers;
-  const databases = new CatalogueFacts(() => {
-    const { built } = stages;
-    return built?.host.isOpen === true ? { host: built.host, local: built.services.local } : null;
-  });
+  const databases = new CatalogueFacts(() => openNodeOf(stages));
   const credentials = await openCredentials(ports, config, log, databases, peers.value.keys, (...use) =>
-    stages.built?.host.statementLog.refusedToken(...use),
+    stages.built?.services.requests.statementLog.refusedToken(...use),
   );
   if (!credentials.ok) return credentials;
   const own = { id: config.nodeId, api_addr: apiUrlOf(config), addr: config.raftAdvertised.text };

@@ -19,7 +19,7 @@ export async function serve(base: NodeBase, { clients }: Listening, built: Built
       fail: (message) => life.fail({ type: "cluster", message }),
     });
   if (!life.isRunning()) return null;
-  await base.backups.start(host, services.local, base.service, AbortSignal.any([life.stopping, life.closing]));
+  await base.backups.start(host, services.requests, base.service, AbortSignal.any([life.stopping, life.closing]));
   await base.webhook.start(services);
   if (!life.isRunning()) return null;
   services.reaper.start();

@@ -20,7 +20,7 @@ import { savedCopyRules } from "./saved-copies.ts";
 
 interface CopyHolder {
   readonly isOpen: boolean;
-  readonly roomBytes: number;
+  readonly space: { readonly roomBytes: number };
   readonly cluster: { readonly role: string };
   readonly node: {
     readonly commitIndex: LogIndex;
@@ -86,7 +86,9 @@ export class CopyErasure {
 
   /** Whether the disk now has the room that a copy was lacking. */
   get hasGainedRoom(): boolean {
-    return this.#doubts.values().some(({ roomBytes }) => roomBytes !== undefined && roomBytes <= this.#host.roomBytes);
+    return this.#doubts
+      .values()
+      .some(({ roomBytes }) => roomBytes !== undefined && roomBytes <= this.#host.space.roomBytes);
   }
 
   /**
@@ -165,10 +167,10 @@ export class CopyErasure {
       return unknown.length === 0
         ? "clean"
         : { reason: `has databases that the cluster has either lost or dropped${listOf(unknown)}` };
-    if (this.#host.roomBytes < sizeBytes) return lackOfRoom(sizeBytes, sizeBytes);
+    if (this.#host.space.roomBytes < sizeBytes) return lackOfRoom(sizeBytes, sizeBytes);
     const reply = await this.#finish({ type: "rewrite", name, stamp, databases: dropped });
     if (reply?.type === "corrupt") return corrupt(reply.reason);
-    if (reply?.type === "disk-full") return lackOfRoom(sizeBytes, this.#host.roomBytes + sizeBytes);
+    if (reply?.type === "disk-full") return lackOfRoom(sizeBytes, this.#host.space.roomBytes + sizeBytes);
     if (reply?.type === "done")
       this.#ports.log.log(
         "store",

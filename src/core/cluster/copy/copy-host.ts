@@ -18,7 +18,7 @@ export interface CopyHost {
   readonly isOpen: boolean;
   readonly clusterId: string | null;
   readonly databaseBytes: number;
-  readonly roomBytes: number;
+  readonly space: { readonly roomBytes: number };
   nowMs(): number;
   dispatch(event: NodeEvent): void;
   receive(message: Message, batch: null): void;

@@ -97,8 +97,8 @@ export class Replacement {
   /** Resolves with the reason for a failure. */
   async #keepOldCopy(): Promise<string | null> {
     const { ports, config, log } = this.#options;
-    const { snapshots, roomBytes, databaseBytes } = this.#host;
-    if (roomBytes < databaseBytes) return noRoomProblem(databaseBytes, config.dataDir);
+    const { snapshots, space, databaseBytes } = this.#host;
+    if (space.roomBytes < databaseBytes) return noRoomProblem(databaseBytes, config.dataDir);
     try {
       const path = await saveDatabase(snapshots, ports.files, config.dataDir, "replacement");
       log.log(

@@ -1,7 +1,7 @@
 import type { ClusterNode, ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
 import { isOnlyVoter } from "../../consensus/raft/mod.ts";
 import { DamageError, failureText, type Timers } from "../../ports/mod.ts";
-import type { RequestTable } from "../../requests/local/mod.ts";
+import type { RequestEffects } from "../../requests/node/mod.ts";
 import type { StorageThreads } from "../../storage/threads/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 import type { NodeTimers } from "./node-timers.ts";
@@ -16,7 +16,6 @@ const restAfterMs = 2_000;
 interface LifeCycleParts {
   readonly node: ClusterNode;
   readonly cluster: ClusterState;
-  readonly requests: RequestTable;
   readonly threads: StorageThreads;
   readonly snapshots: SnapshotServer;
   readonly nodeTimers: NodeTimers;
@@ -25,6 +24,8 @@ interface LifeCycleParts {
   readonly reserveBytes: number | null;
   /** Whether all threads must start before the node opens. */
   readonly startsAllFirst: boolean;
+  /** Returns null if the assembly of the node has failed before it attached them. */
+  requests(): Pick<RequestEffects, "cancelAll" | "failAll"> | null;
   dispatch(event: NodeEvent): void;
   /** Returns a report of damage with the advice that fits this node. */
   explain(damage: string): string;
@@ -105,7 +106,7 @@ export class LifeCycle {
   #beginStopping(): void {
     const { requests, snapshots, threads, timers, nodeTimers, dispatch } = this.#parts;
     this.#state = "stopping";
-    requests.cancelAll();
+    requests()?.cancelAll();
     snapshots.close();
     threads.checkEngine(timers, (reason) => this.fail(reason));
     dispatch({ type: "stop" });
@@ -127,7 +128,7 @@ export class LifeCycle {
     this.#state = "failed";
     this.#parts.nodeTimers.stop();
     const [headline = ""] = reason.split("\n");
-    this.#parts.requests.failAll(headline);
+    this.#parts.requests()?.failAll(headline);
     this.#parts.snapshots.close();
     this.#events.failed(reason, inOpening ? "data-folder" : type, isDamage);
     this.#stopped?.();

@@ -6,8 +6,8 @@ export type NodeTimerEvent = "turn-ended" | "group-delay-passed" | "checkpoint-d
 
 interface NodeTimersEvents extends TickReceiver {
   passed(type: NodeTimerEvent): void;
-  /** Checks the requests in progress. Returns whether any are left. */
-  checkRequests(): boolean;
+  /** Looks for timeouts. Returns whether anything is left to check. */
+  check(): boolean;
 }
 
 /** The shortest delay that a timer can provide. */
@@ -62,7 +62,7 @@ export class NodeTimers {
     if (!this.#stopped) this.#events.passed("group-delay-passed");
   };
 
-  /** Calls `checkRequests` at intervals until it returns false. */
+  /** Calls `check` at intervals until it returns false. */
   startChecks(): void {
     if (this.#checkDue) return;
     this.#checkDue = true;
@@ -71,7 +71,7 @@ export class NodeTimers {
 
   readonly #check = (): void => {
     this.#checkDue = false;
-    if (!this.#stopped && this.#events.checkRequests()) this.startChecks();
+    if (!this.#stopped && this.#events.check()) this.startChecks();
   };
 
   startCheckpoints(): void {

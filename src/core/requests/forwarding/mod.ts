@@ -2,7 +2,7 @@
 
 export { type BatchSender, decodeQueued, withRules, withSenders } from "./batch-senders.ts";
 export { Forwarder } from "./forwarder.ts";
-export { LeaderClient } from "./leader-client.ts";
+export { type ForwardingHost, LeaderClient } from "./leader-client.ts";
 export { type CaptureReply, leaseRefusal, notAuthorized } from "./leader-replies.ts";
 export { callLeader, type LeaderResult } from "./leader-retry.ts";
 export { LeaderWatch } from "./leader-watch.ts";

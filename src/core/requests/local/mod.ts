@@ -14,9 +14,8 @@ export {
 } from "./deduplication-hooks.ts";
 export { EventTask } from "./event-task.ts";
 export { localLiveReads } from "./live-reads.ts";
-export { LocalOperations } from "./local-operations.ts";
-export { type LongWriteSizes, LongWrites, type PieceWriter } from "./long-writes.ts";
-export { PendingCommits } from "./pending-commits.ts";
+export { LocalOperations, type LocalParts } from "./local-operations.ts";
+export { type LongWriteSizes, LongWrites } from "./long-writes.ts";
 export {
   canceled,
   type Fate,
@@ -46,13 +45,12 @@ export {
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";
-export { RequestTable } from "./request-table.ts";
 export type { ForeignKeySetting } from "./standalone-pragmas.ts";
 export { StatementTask } from "./statement-task.ts";
 export { Task } from "./task.ts";
 export type { ClusterOutcome } from "./task-outcomes.ts";
 export { notKept } from "./transaction-errors.ts";
 export { Transactions } from "./transactions.ts";
-export { type UploadOutcome, UploadTask } from "./upload-task.ts";
+export { type UploadMessage, type UploadOutcome, UploadTask } from "./upload-task.ts";
 export { WriteLock } from "./write-lock.ts";
 export { WriterShares } from "./writer-shares.ts";

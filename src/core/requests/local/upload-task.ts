@@ -43,7 +43,7 @@ export interface HeldUpload {
   drop(): void;
 }
 
-type BackgroundMessage = Extract<FromBackground, { type: "upload-credit" | "upload-checked" | "upload-refused" }>;
+export type UploadMessage = Extract<FromBackground, { type: "upload-credit" | "upload-checked" | "upload-refused" }>;
 
 /** Backpressure: maximum number of chunks in flight to the background thread. */
 const windowChunks = 8;
@@ -120,7 +120,7 @@ export class UploadTask extends Task {
     });
   }
 
-  receive(message: BackgroundMessage): void {
+  receive(message: UploadMessage): void {
     switch (message.type) {
       case "upload-credit":
         this.#credits++;

@@ -8,7 +8,6 @@
  */
 import { isBytes, protocolTexts, unreachable } from "../../base/mod.ts";
 import { beginsAsGzip } from "../../base/streams/mod.ts";
-import type { NodeHost } from "../../cluster/host/mod.ts";
 import {
   type CallBody,
   type CallResult,
@@ -20,6 +19,7 @@ import {
 } from "../../peers/transport/mod.ts";
 import type { NodeAddress, WorkloadQuestion } from "../../peers/wire/mod.ts";
 import { delay, type RuntimePorts } from "../../ports/mod.ts";
+import type { NodeRequests } from "../../requests/node/mod.ts";
 import {
   type Caller,
   type EndOutcome,
@@ -66,16 +66,17 @@ interface Silence {
 
 type Asked<Answer> = { readonly id: string } & ({ readonly status: "ok"; readonly answer: Answer } | Silence);
 
+type WorkloadNode = Pick<NodeRequests, "cluster" | "network" | "statementTable">;
 type WorkloadPorts = Pick<RuntimePorts, "compression" | "timers">;
 
 export class ClusterWorkload {
-  readonly #host: Pick<NodeHost, "cluster" | "network" | "statements">;
+  readonly #host: WorkloadNode;
   readonly #activity: LocalActivity;
   readonly #ports: WorkloadPorts;
   /** The IDs of the members that didn't reply to their latest question. */
   readonly #absent = new Set<string>();
 
-  constructor(host: NodeHost, activity: LocalActivity, ports: WorkloadPorts) {
+  constructor(host: WorkloadNode, activity: LocalActivity, ports: WorkloadPorts) {
     this.#ports = ports;
     this.#host = host;
     this.#activity = activity;
@@ -211,7 +212,7 @@ export class ClusterWorkload {
   }
 
   async #answerHere(question: WorkloadQuestion, caller: Caller): Promise<Answers[keyof Answers]> {
-    const { statements } = this.#host;
+    const statements = this.#host.statementTable;
     // The threads still hold their latest runs, and a busy one could not be asked for them.
     if (question.type === "statements" || question.type === "reset") await delay(this.#ports.timers, reportedWithinMs);
     switch (question.type) {

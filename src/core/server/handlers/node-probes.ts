@@ -76,7 +76,7 @@ export class NodeProbes {
 
   async readiness({ sync, timeoutMs, retries }: ReadinessCall): Promise<Readiness> {
     const { cluster, node, disk, space } = this.#host;
-    const reason = space.fault(this.#host.diskWaitMs);
+    const reason = space.fault();
     if (reason !== null) return { type: "disk-failed", reason };
     const leader = cluster.leaderMember;
     const percent = this.#host.downloadPercent;

@@ -5,7 +5,7 @@ import { createMetrics, type Histogram, type Metrics, Registry, secondsBounds } 
 import type { Clock, Logger, Process, RuntimePorts, Timers } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
-import { addNodeGauges } from "./node-gauges.ts";
+import { addNodeGauges, type OpenNode } from "./node-gauges.ts";
 import { OtlpPush } from "./otlp-push.ts";
 
 const intervalMsMin = 500;
@@ -74,7 +74,7 @@ function addProcessGauges(registry: Registry, system: Process, startedMs: number
 
 interface MeasuredNode {
   /** Returns null until the store is open. */
-  host(): NodeHost | null;
+  open(): OpenNode | null;
   /** Adds the counts of the serving threads to the metrics, if there are any. */
   collect(): Promise<void> | undefined;
 }
@@ -99,7 +99,7 @@ export class Monitoring {
     this.certificates = new CertificateExpiry(registry, ports, log);
     addProcessGauges(registry, ports.process, startedMs);
     registry.gauge("quolite_clock_seconds", "The node's clock, in Unix time", () => ports.clock.nowMs() / 1000);
-    addNodeGauges(registry, metrics, node.host, raftSettings(config, config.nodeId).tickMs);
+    addNodeGauges(registry, metrics, node.open, raftSettings(config, config.nodeId).tickMs);
     const measure = (): Promise<void> => this.measure();
     this.#push =
       otlp === null ? null : new OtlpPush({ config: otlp, ports, log, metrics, registry, startedMs, measure });
@@ -112,7 +112,7 @@ export class Monitoring {
 
   /** Returns null until the store is open. */
   get host(): NodeHost | null {
-    return this.#node.host();
+    return this.#node.open()?.host ?? null;
   }
 
   /** Updates the counters, and the sizes of the files. Measuring those starts the background thread and its deferred writes. */

@@ -1,13 +1,19 @@
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Metrics, Reading, Registry, Sample } from "../../metrics/mod.ts";
 
-/** Registers metrics for values that the node keeps anyway, read at scrape time. `host` returns null until the store is open. */
+export interface OpenNode {
+  readonly host: NodeHost;
+  readonly requests: { readonly inFlight: number };
+}
+
+/** Registers metrics for values that the node keeps anyway, read at scrape time. `node` returns null until the store is open. */
 export function addNodeGauges(
   registry: Registry,
   metrics: Metrics,
-  host: () => NodeHost | null,
+  node: () => OpenNode | null,
   raftTickMs: number,
 ): void {
+  const host = (): NodeHost | null => node()?.host ?? null;
   const gauge = (name: string, help: string, read: (open: NodeHost) => Reading): void =>
     registry.gauge(name, help, () => {
       const open = host();
@@ -28,7 +34,7 @@ export function addNodeGauges(
   addNetwork();
 
   function addRequests(): void {
-    gauge("quolite_requests_active", "Requests in flight", ({ requestsInFlight }) => requestsInFlight);
+    registry.gauge("quolite_requests_active", "Requests in flight", () => node()?.requests.inFlight ?? null);
     gauge("quolite_write_queue_requests", "Writes waiting for the writer", ({ node }) => node.writesWaiting);
     gauge("quolite_read_queue_requests", "Reads waiting for a reader thread", ({ pool }) => pool.waiting);
     counter(

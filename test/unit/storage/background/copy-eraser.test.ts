@@ -132,7 +132,7 @@ test("a copy for whose draft the disk has no room stays whole and in doubt, unti
   };
   const host = {
     isOpen: true,
-    roomBytes: copy.length,
+    space: { roomBytes: copy.length },
     cluster: { role: "leader" },
     node: { commitIndex: index, checkpointIndex: index, currentMs: null },
     eraser: { workOnCopy },
@@ -143,7 +143,7 @@ test("a copy for whose draft the disk has no room stays whole and in doubt, unti
   expect(await erasure.erase(index, index)).toBe(true);
   expect([copy.equals(files.bytes(path)), files.exists("/data/erasure.tmp")]).toEqual([true, false]);
   expect([erasure.doubt, erasure.hasGainedRoom]).toEqual([expect.stringContaining("free disk space"), false]);
-  files.roomBytes = host.roomBytes = Number.MAX_SAFE_INTEGER;
+  files.roomBytes = host.space.roomBytes = Number.MAX_SAFE_INTEGER;
   expect(erasure.hasGainedRoom).toBe(true);
   while (!(await erasure.erase(index, index)));
   expect(erasure.doubt).toBeNull();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ConnectionInfo } from "../../../../src/core/ports/mod.ts";
-import { RequestTable } from "../../../../src/core/requests/local/request-table.ts";
 import { Task } from "../../../../src/core/requests/local/task.ts";
+import { RequestTable } from "../../../../src/core/requests/node/request-table.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
 
 class TestTask extends Task {

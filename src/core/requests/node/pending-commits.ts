@@ -1,12 +1,9 @@
 import { assert, IdMap, present, type RequestId } from "../../base/mod.ts";
 import type { NodeEffect } from "../../consensus/node/mod.ts";
-import type { StorageThreads } from "../../storage/threads/mod.ts";
 import { type PackedResults, packRequests, unpackResults, type WorkRequest } from "../../storage/work/mod.ts";
-import { EventTask } from "./event-task.ts";
+import { EventTask, StatementTask, UploadTask, type WriterShares } from "../local/mod.ts";
+import type { RequestsHost } from "./host-interface.ts";
 import type { RequestTable } from "./request-table.ts";
-import { StatementTask } from "./statement-task.ts";
-import { UploadTask } from "./upload-task.ts";
-import type { WriterShares } from "./writer-shares.ts";
 
 /** A write in the log, with its requests and their results. */
 interface Logged {
@@ -19,11 +16,11 @@ type Of<Type extends NodeEffect["type"]> = Extract<NodeEffect, { type: Type }>;
 /** Hands writes to the engine, and holds their results until the node reports the commit. */
 export class PendingCommits {
   readonly #tasks: Pick<RequestTable, "get">;
-  readonly #threads: StorageThreads;
+  readonly #threads: RequestsHost["threads"];
   readonly #shares: WriterShares;
   readonly #logged = new IdMap<number, Logged>();
 
-  constructor(tasks: Pick<RequestTable, "get">, threads: StorageThreads, shares: WriterShares) {
+  constructor(tasks: Pick<RequestTable, "get">, threads: RequestsHost["threads"], shares: WriterShares) {
     this.#shares = shares;
     this.#tasks = tasks;
     this.#threads = threads;

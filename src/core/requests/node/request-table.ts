@@ -1,7 +1,7 @@
 import { IdMap, mayTakeMore, type RequestId, requestId } from "../../base/mod.ts";
 import type { CancelTokenPool } from "../../storage/threads/mod.ts";
 import { cancelTokensMax } from "../../storage/work/mod.ts";
-import type { Task } from "./task.ts";
+import type { Task } from "../local/mod.ts";
 
 /** Requests in progress, each with a cancel token. */
 export class RequestTable {
