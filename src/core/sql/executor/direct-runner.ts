@@ -6,17 +6,18 @@ import {
   ignoredRows,
   isConstraint,
   isSqlError,
-  mayLeaveRows,
   ObjectSink,
   plainFailure,
   type StatementError,
+  type TransactionScope,
 } from "../results/mod.ts";
 import { callCounters, noCounters, type SqlConnection, type SqlError } from "../sqlite/mod.ts";
 import type { StatementCollector } from "../statistics/mod.ts";
 import { insertsRows, isBlankFrom } from "../words/mod.ts";
+import { Halt } from "./halt.ts";
 import { RunContext } from "./run-context.ts";
 import { refuse, runStatement } from "./run-statement.ts";
-import { Scope } from "./scope.ts";
+import { GroupScope, Scope } from "./scope.ts";
 
 /** The effect of a direct write, or the constraint violation that stopped it. */
 export type DirectEffect =
@@ -48,6 +49,8 @@ interface KnownSql {
   readonly isInsert: boolean;
 }
 
+type Scopes = Readonly<Record<TransactionScope, Scope>>;
+
 /** Maximum number of SQL strings whose UTF-8 encoding is cached. */
 const textsMax = 256;
 const unsuitable = plainFailure("this statement needs a request");
@@ -62,7 +65,7 @@ export class DirectRunner {
   readonly #clock: Clock;
   readonly #collector: StatementCollector | undefined;
   readonly #texts = new Map<string, KnownSql>();
-  readonly #scopes = new WeakMap<SqlConnection, Scope>();
+  readonly #scopes = new WeakMap<SqlConnection, Scopes>();
   readonly #sink = new ObjectSink();
 
   constructor(clock: Clock, collector?: StatementCollector) {
@@ -75,7 +78,7 @@ export class DirectRunner {
     const { rows } = this.#sink;
     connection.restoreCounters(callCounters);
     try {
-      return this.#run(connection, this.#textOf(sql), values, true) === null ? rows : null;
+      return this.#run(this.#scopesOf(connection).alone, this.#textOf(sql), values, true) === null ? rows : null;
     } finally {
       this.#sink.rows = [];
       // A PRAGMA may have changed a setting.
@@ -84,33 +87,27 @@ export class DirectRunner {
   }
 
   /**
-   * Runs writes in the connection's open transaction, or a single write in autocommit mode. Stops at a write that
-   * can't run directly. The caller must roll back unless every write has an effect.
+   * Runs a write like a request on a new stream, whose change counters start at zero, and leaves them as the write has set them.
+   * Returns null if it can't run directly. It may have had an effect then, so the caller must close the connection.
    */
-  write(connection: SqlConnection, writes: readonly DirectWrite[]): readonly DirectEffect[] {
-    const before = connection.counters();
-    const { inTransaction } = connection;
-    const effects: DirectEffect[] = [];
+  write(connection: SqlConnection, { sql, values }: DirectWrite, kind: TransactionScope): DirectEffect | null {
+    const scope = this.#scopesOf(connection)[kind];
+    const text = this.#textOf(sql);
     connection.transientErrors.watch();
-    for (const write of writes) {
-      // Each write must satisfy deferred foreign keys on its own.
-      if (effects.length > 0 && connection.hasDeferredViolations) break;
-      const text = this.#textOf(write.sql);
-      // Each write behaves like a request on a new stream, whose counters start at zero.
-      connection.restoreCounters(callCounters);
-      connection.rowIds.release();
-      const error = this.#run(connection, text, write.values, false);
-      if (error !== null && inTransaction && mayLeaveRows(error)) break;
-      if (error === null) {
-        const { changes, lastInsertRowid } = connection.counters();
-        effects.push({ type: "done", changes, lastInsertRowid: text.isInsert ? lastInsertRowid : null });
-      } else if (isSqlError(error) && isConstraint(error.code) && connection.inTransaction === inTransaction)
-        effects.push({ type: "constraint", error });
-      // Any other error, or OR ROLLBACK has also undone the earlier writes.
-      else break;
+    connection.restoreCounters(callCounters);
+    connection.rowIds.release();
+    try {
+      const error = this.#run(scope, text, values, false);
+      if (error !== null) {
+        scope.failed(error);
+        return isSqlError(error) && isConstraint(error.code) ? { type: "constraint", error } : null;
+      }
+    } catch (thrown) {
+      if (thrown instanceof Halt) return null;
+      throw thrown;
     }
-    connection.restoreCounters(before);
-    return effects;
+    const { changes, lastInsertRowid } = connection.counters();
+    return { type: "done", changes, lastInsertRowid: text.isInsert ? lastInsertRowid : null };
   }
 
   /** Runs a statement in a session. Returns null if it fails or would have to wait, and may have had an effect then. */
@@ -135,7 +132,8 @@ export class DirectRunner {
     return { rows, changes, lastInsertRowid: isInsert ? lastInsertRowid : null };
   }
 
-  #run(connection: SqlConnection, text: KnownSql, values: readonly unknown[], isRead: boolean): StatementError | null {
+  #run(scope: Scope, text: KnownSql, values: readonly unknown[], isRead: boolean): StatementError | null {
+    const { connection } = scope;
     connection.hasStrictNames = true;
     const prepared = connection.prepare(text.utf8, 0);
     connection.hasStrictNames = false;
@@ -145,17 +143,18 @@ export class DirectRunner {
     if (!isOfKind || !isBlankFrom(text.utf8, tail) || !bindValues(statement, values))
       return refuse(statement, unsuitable);
     const sink = isRead ? this.#sink : ignoredRows;
-    const step = runStatement(this.#scopeOf(connection), statement, text.utf8, sink).next(null);
+    const step = runStatement(scope, statement, text.utf8, sink).next(null);
     assert(step.done === true, "a direct statement does not pause");
     return step.value;
   }
 
-  #scopeOf(connection: SqlConnection): Scope {
+  #scopesOf(connection: SqlConnection): Scopes {
     const known = this.#scopes.get(connection);
     if (known !== undefined) return known;
-    const scope = new Scope(new RunContext(connection, this.#clock, undefined, this.#collector), "alone", true);
-    this.#scopes.set(connection, scope);
-    return scope;
+    const context = new RunContext(connection, this.#clock, undefined, this.#collector);
+    const scopes = { alone: new Scope(context, "alone", true), group: new GroupScope(context, "group", true) };
+    this.#scopes.set(connection, scopes);
+    return scopes;
   }
 
   #textOf(sql: string): KnownSql {

@@ -139,6 +139,10 @@ export class EntryAppender {
     this.currentTerm = currentTerm;
   }
 
+  get lastIndex(): LogIndex {
+    return this.log.table.lastIndex;
+  }
+
   get checksum(): bigint {
     return this.log.last.checksum;
   }

@@ -63,7 +63,8 @@ const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spa
 
 /**
  * Runs short write groups, and appends small entries from the leader, on the main thread while it holds the `WriteLease`. This saves
- * two thread wake-ups, which are up to half of a single write's latency. Any other message to the engine thread ends the lease.
+ * two thread wake-ups, which are half of a lone writer's CPU time, and a quarter or more of a read replica's. Any other message to the
+ * engine thread ends the lease.
  *
  *     none -> requested -> held -> none, or broken after an I/O error or a failed assertion
  *     requested -> none, if the request is refused or overtaken by another message

@@ -4,10 +4,9 @@ import { encodeErrors, notBegun, parseBatch, parseBody, refusedBody } from "../.
 import { type GroupRunResult, hranaSqlError, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, UnusableConnection } from "../../sql/sqlite/mod.ts";
 import type { Storage, TransactionChanges } from "../files/mod.ts";
-import type { EntryReplies } from "../log/mod.ts";
-import type { EntryFrames } from "../pages/mod.ts";
 import type { PackedResults, StatementSettings, WorkRequest } from "../work/mod.ts";
 import { beginCancelToken, longBodyBytes, RequestLimit, ResultPacker, withDefaultTimeout } from "../work/mod.ts";
+import type { InlineJobs } from "./inline-jobs.ts";
 import {
   abortMessageOf,
   createJob,
@@ -20,24 +19,18 @@ import {
   mayRestart,
   packJob,
   postpone,
-  repliesOf,
   restartOf,
   settle,
   settleFailure,
-  settleLogged,
   stoppedResult,
-  withIndex,
 } from "./job.ts";
 import { type JobParts, JobRunner } from "./job-runner.ts";
 import { isOpen, mayShare, nextStep, type SharedTransaction } from "./job-state.ts";
-import { commitPages } from "./log-tail.ts";
+import { appendJobs, commitPages, type GroupEntries } from "./log-tail.ts";
 import type { Writer } from "./writer.ts";
 
-/** The result of a write group: entries that are in the log but not yet synced, and one result per request. */
-export interface GroupResult {
-  readonly frames: readonly EntryFrames[];
-  /** The stored replies to the idempotent requests in those entries. */
-  readonly answers: readonly EntryReplies[];
+/** The result of a write group: its entries, and one result per request. */
+export interface GroupResult extends GroupEntries {
   readonly results: PackedResults;
 }
 
@@ -49,11 +42,11 @@ export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appe
 type GroupParts = JobParts & Pick<StatementSettings, "bounds" | "defaultTimeoutMs">;
 
 /** A group in progress. */
-interface Group {
+interface Group extends GroupEntries {
   readonly jobs: readonly Job[];
   readonly term: Term;
-  readonly frames: EntryFrames[];
-  readonly answers: EntryReplies[];
+  /** Runs the jobs on the main thread. Null in the engine thread. */
+  readonly inline: InlineJobs | null;
   /** Index in `jobs` of the current stretch's first request. */
   from: number;
   /** The connection's change counters at the start of the current stretch. */
@@ -63,13 +56,34 @@ interface Group {
   /** Total size of the results so far. They stay in memory until the whole group is committed. */
   resultBytes: number;
   /** True once a request has run for `slowMs`. */
-  isSlow?: boolean;
+  isSlow: boolean;
 }
+
+const createGroup = (jobs: readonly Job[], term: Term, inline: InlineJobs | null): Group => ({
+  jobs,
+  term,
+  inline,
+  frames: [],
+  answers: [],
+  from: 0,
+  before: noCounters,
+  running: null,
+  resultBytes: 0,
+  isSlow: false,
+});
+
+/** How far a stretch got in a shared transaction. `next` is the index of the first job that has not run in it. */
+type SharedEnd =
+  /** `empty` means that no transaction was begun, and `open` that it can be committed. */
+  | { readonly type: "empty" | "open"; readonly next: number }
+  /** The transaction has to be rolled back. */
+  | { readonly type: "spoiled" };
 
 /** `next` is the index of the first job after the stretch. One that was rolled back begins again. */
 type StretchEnd = { readonly type: "done"; readonly next: number } | { readonly type: "rolled-back" };
 
 const rolledBack: StretchEnd = { type: "rolled-back" };
+const spoiled: SharedEnd = { type: "spoiled" };
 
 /** A request that runs this long behind others of its group is stopped, and the main thread restarts it at the head of a new group. */
 const slowMs = 1_000;
@@ -101,6 +115,8 @@ const hasSlowHead = ([first, second]: readonly Job[]): boolean =>
  * If SQLite crashes or the watchdog aborts it, the stretch is rolled back too: the running request fails, and the others run again.
  *
  * A request that runs for a second behind others is restarted at the head of a new group, so that their results don't wait for it.
+ *
+ * The main thread runs its inline writes through the same steps (`tryCommit`, then `appendJobs`), but leaves all recovery to the engine thread.
  */
 export class GroupRunner {
   readonly #writer: Writer;
@@ -125,7 +141,7 @@ export class GroupRunner {
   run(requests: readonly WorkRequest[], term: Term): GroupResult | null {
     const jobs = requests.map((request) => this.#admit(request, requests.length));
     this.#jobs.keys.enter(term);
-    this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null, resultBytes: 0 };
+    this.#group = createGroup(jobs, term, null);
     return this.#finish(this.#group);
   }
 
@@ -134,6 +150,21 @@ export class GroupRunner {
     const group = present(this.#group, "a group was interrupted");
     this.#writer.replace(sqlite, group.before);
     return this.#finish(group);
+  }
+
+  /**
+   * Runs and commits jobs on the main thread as a single stretch. Returns false if that is not possible, and the caller must then
+   * close the connection and discard the pending pages.
+   */
+  tryCommit(jobs: readonly Job[], term: Term, inline: InlineJobs): boolean {
+    const group = createGroup(jobs, term, inline);
+    inline.enter(term);
+    const end = this.#share(group);
+    if (end.type === "open") return end.next === jobs.length && this.#jobs.commitDefault(jobs);
+    if (end.type === "spoiled" || jobs.length > 1) return false;
+    const only = present(jobs[0], "a group has a job");
+    this.#writer.connection.setForeignKeys(foreignKeysFor(only));
+    return this.#runJob(only, group, "alone").type === "done";
   }
 
   #finish(group: Group): GroupResult | null {
@@ -234,29 +265,36 @@ export class GroupRunner {
 
   /** Runs a stretch that needs the writer's connection. */
   #runJobs(group: Group): StretchEnd {
-    const { jobs } = group;
     group.before = this.#writer.connection.counters();
-    let transaction: SharedTransaction | null = null;
-    for (let at = group.from; at < jobs.length; at++) {
-      const job = present(jobs[at], "the job is in its group");
-      switch (nextStep(transaction, job.state, foreignKeysFor(job))) {
-        case "skip":
-          break;
-        case "commit-first":
-          return this.#commit(group, at);
-        case "run-alone":
-          return this.#finishAlone(job, group, at);
-        case "run": {
-          const limit = this.#begin(job, group);
-          if (limit === null) break;
-          transaction ??= this.#beginShared(foreignKeysFor(job));
-          const end = this.#runShared(job, group, at, limit);
-          if (end !== null) return end;
-          if (at === 0 && hasSlowHead(jobs)) transaction = { foreignKeys: foreignKeysFor(job), isSlow: true };
-        }
-      }
+    const end = this.#share(group);
+    switch (end.type) {
+      case "empty":
+        return this.#finishAlone(group, end.next);
+      case "open":
+        return this.#commit(group, end.next);
+      case "spoiled":
+        this.#undo(group.before);
+        return rolledBack;
     }
-    return transaction === null ? { type: "done", next: jobs.length } : this.#commit(group, jobs.length);
+  }
+
+  /** Runs the jobs from `group.from` on in one transaction, for as long as they can share it. */
+  #share(group: Group): SharedEnd {
+    const { jobs } = group;
+    let transaction: SharedTransaction | null = null;
+    let at = group.from;
+    for (; at < jobs.length; at++) {
+      const job = present(jobs[at], "the job is in its group");
+      const foreignKeys = foreignKeysFor(job);
+      const step = nextStep(transaction, job.state, foreignKeys);
+      if (step === "commit-first" || step === "run-alone") break;
+      if (step === "skip" || !this.#begin(job, group)) continue;
+      transaction ??= this.#beginShared(foreignKeys);
+      const end = this.#runShared(job, group, at);
+      if (end !== null) return end;
+      if (at === 0 && hasSlowHead(jobs)) transaction = { foreignKeys, isSlow: true };
+    }
+    return { type: transaction === null ? "empty" : "open", next: at };
   }
 
   #beginShared(foreignKeys: boolean | null): SharedTransaction {
@@ -266,36 +304,37 @@ export class GroupRunner {
   }
 
   /** Runs a request in the stretch's transaction. Returns null if the stretch continues. */
-  #runShared(job: Job, group: Group, at: number, limit: RequestLimit): StretchEnd | null {
-    if (!this.#leaveFor(job.request.options.database, group, at)) return rolledBack;
-    const outcome = this.#runJob(job, group, "group", limit);
+  #runShared(job: Job, group: Group, at: number): SharedEnd | null {
+    if (!this.#leaveFor(job.request.options.database, group, at)) return spoiled;
+    const outcome = this.#runJob(job, group, "group");
     if (outcome.type === "move") {
       isolate(job);
-      if (!outcome.touched && this.#writer.connection.inTransaction) return this.#commit(group, at);
-    } else if (job.result.type === "stopped") settle(job, stoppedResult);
-    else return null;
-    this.#undo(group.before);
-    return rolledBack;
+      return !outcome.touched && this.#writer.connection.inTransaction ? { type: "open", next: at } : spoiled;
+    }
+    if (job.result.type !== "stopped") return null;
+    settle(job, stoppedResult);
+    return spoiled;
   }
 
-  #finishAlone(job: Job, group: Group, at: number): StretchEnd {
+  /** Runs the job at `at`, if there is one, as a stretch of its own. */
+  #finishAlone(group: Group, at: number): StretchEnd {
+    const job = group.jobs[at];
     // A session's pages form the next stretch.
-    if (defaultChangesOf(job) !== null) return { type: "done", next: at };
+    if (job === undefined || defaultChangesOf(job) !== null) return { type: "done", next: at };
     while (isOpen(job.state)) this.#runAlone(job, group);
     return { type: "done", next: at + 1 };
   }
 
   /** Runs a request on its own. Its statements commit as they would on a private connection, but still form one log entry. */
   #runAlone(job: Job, group: Group): void {
-    const limit = this.#begin(job, group);
-    if (limit === null) return;
+    if (!this.#begin(job, group)) return;
     this.#writer.connection.setForeignKeys(foreignKeysFor(job));
     // A named database's pages are rows, which may only be written inside a transaction of the default database.
     if (isNested(job)) this.#writer.connection.mustRun("BEGIN");
-    const outcome = this.#runJob(job, group, "alone", limit);
+    const outcome = this.#runJob(job, group, "alone");
     assert(outcome.type !== "move", "a request by itself is judged");
     const isUndone = job.result.type === "stopped" || outcome.type === "undone";
-    if (isUndone) settleFailure(job, job.result, limit.stopReason() === "timeout");
+    if (isUndone) settleFailure(job, job.result, job.limit?.stopReason() === "timeout");
     else if (isNested(job)) {
       const committed = this.#writer.connection.run("COMMIT");
       if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);
@@ -306,31 +345,37 @@ export class GroupRunner {
 
   /**
    * Commits the current named database, unless the request at `next` also uses it. Returns false if the commit failed:
-   * the stretch has then been rolled back, and that database's requests must run alone.
+   * the caller must then roll back the stretch, and that database's requests must run alone.
    */
   #leaveFor(database: string | undefined, group: Group, next: number): boolean {
     const { current } = this.#writer.named;
     if (current === database || this.#jobs.commitNamed()) return true;
     for (const job of group.jobs.slice(group.from, next)) if (job.request.options.database === current) isolate(job);
-    this.#undo(group.before);
     return false;
   }
 
   /** Runs a request and records its result, unless it turns out that the request has to run alone. */
-  #runJob(job: Job, group: Group, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    group.running = job;
-    if (hasHugeBody(job)) this.#storage.writerStore.pending.spillEarly();
-    const outcome = this.#jobs.run(job, scope, limit);
-    group.running = null;
-    group.isSlow ||= limit.elapsedMs >= slowMs;
+  #runJob(job: Job, group: Group, scope: TransactionScope): GroupRunResult {
+    const { inline } = group;
+    const outcome = inline === null ? this.#runInEngine(job, group, scope) : inline.run(job, this.#writer, scope);
     if (outcome.type !== "move") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
     if (job.result.type === "json") group.resultBytes += job.result.body.length;
     return outcome;
   }
 
+  #runInEngine(job: Job, group: Group, scope: TransactionScope): GroupRunResult {
+    const limit = present(job.limit, "the job has begun");
+    group.running = job;
+    if (hasHugeBody(job)) this.#storage.writerStore.pending.spillEarly();
+    const outcome = this.#jobs.run(job, scope, limit);
+    group.running = null;
+    group.isSlow ||= limit.elapsedMs >= slowMs;
+    return outcome;
+  }
+
   /** Commits a session by turning the pages that it has changed into a log entry. */
   #takeTransaction(job: Job, changes: TransactionChanges, group: Group): void {
-    if (this.#begin(job, group) === null) return;
+    if (!this.#begin(job, group)) return;
     group.before = this.#writer.counters ?? noCounters;
     // These pages bypass the writer's connection, so its page cache becomes stale.
     this.#writer.outdate(group.before);
@@ -339,7 +384,10 @@ export class GroupRunner {
 
   /** Commits the stretch's outer transaction. If it is rolled back instead, the requests must run alone. */
   #commit(group: Group, next: number): StretchEnd {
-    if (!this.#leaveFor(undefined, group, next)) return rolledBack;
+    if (!this.#leaveFor(undefined, group, next)) {
+      this.#undo(group.before);
+      return rolledBack;
+    }
     const ran = group.jobs.slice(group.from, next).filter((job) => isOpen(job.state));
     if (this.#jobs.commitDefault(ran)) {
       // Preparing the request that ended the stretch may have changed a connection setting.
@@ -355,21 +403,12 @@ export class GroupRunner {
    * if its requests must then run alone, so that one database can't fail the writes of another, and a retry still gets its first answer.
    */
   #append(ran: readonly Job[], group: Group): boolean {
-    const answers = repliesOf(ran);
-    const appended = this.#storage.appendPending(group.term, answers);
-    if (!appended.ok) {
-      this.#undo(group.before);
-      if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.idempotencyKey !== undefined))
-        return false;
-      for (const job of ran) fail(job, "SQLITE_FULL", appended.error);
-      return true;
-    }
-    if (appended.value !== null) {
-      group.frames.push(appended.value);
-      if (answers.length > 0) group.answers.push({ index: appended.value.index, bytes: answers });
-    }
-    const index = appended.value?.index ?? this.#storage.lastIndex;
-    for (const job of ran) settleLogged(job, withIndex(job, index));
+    const logged = appendJobs(this.#storage, ran, group.term, group);
+    if (logged.ok) return true;
+    this.#undo(group.before);
+    if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.idempotencyKey !== undefined))
+      return false;
+    for (const job of ran) fail(job, "SQLITE_FULL", logged.error);
     return true;
   }
 
@@ -384,18 +423,20 @@ export class GroupRunner {
     } else this.#writer.connection.restoreCounters(before);
   }
 
-  /** Starts a request and returns its timer. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
-  #begin(job: Job, { jobs, resultBytes, isSlow }: Group): RequestLimit | null {
+  /** Starts a request's timer. Returns false if it is postponed, or if the main thread has cancelled or reclaimed it. */
+  #begin(job: Job, { jobs, inline, resultBytes, isSlow }: Group): boolean {
+    // An inline group has a single deadline, and nothing can cancel a request while the main thread runs it.
+    if (inline !== null) return true;
     const { cancelToken, options } = job.request;
     const isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken);
     if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.dbTimeoutMs, 5 * slowMs))
       job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
-    if (!isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
+    if (!isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return true;
     if (isPostponed) postpone(job);
     else settle(job, stoppedResult);
-    return null;
+    return false;
   }
 }
 

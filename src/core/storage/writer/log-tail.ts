@@ -1,8 +1,10 @@
-import type { LogIndex, Outcome, Term } from "../../base/mod.ts";
+import { done, type LogIndex, type Outcome, type Term } from "../../base/mod.ts";
 import { changedError, commitResult } from "../../sql/results/mod.ts";
 import type { AppendedEntries, Storage, TransactionChanges } from "../files/mod.ts";
+import type { EntryReplies } from "../log/mod.ts";
+import type { EntryFrames } from "../pages/mod.ts";
 import { type FromEngine, noResults, type ThreadPorts, transferListOf } from "../work/mod.ts";
-import { type Job, settle } from "./job.ts";
+import { type Job, repliesOf, settle, settleLogged, withIndex } from "./job.ts";
 import { fullError } from "./named-commits.ts";
 
 type Report<Type> = Omit<Extract<FromEngine, { type: Type }>, "logBytes" | "syncMs">;
@@ -12,7 +14,14 @@ export type Written = Pick<Executed, "jobId" | "term"> & Partial<Executed>;
 
 /** The engine's `Storage`, or the `EntryAppender` of a write lease. */
 type Appender = Pick<Storage, "log" | "newRows" | "appendNoop" | "versions">;
-type PageSink = Pick<Storage, "takeTransaction" | "discardPending">;
+type PageSink = Pick<Storage, "lastIndex" | "takeTransaction" | "appendPending" | "discardPending">;
+
+/** The entries of a group, which are in the log but not yet synced. */
+export interface GroupEntries {
+  readonly frames: EntryFrames[];
+  /** The stored replies to the idempotent requests in those entries. */
+  readonly answers: EntryReplies[];
+}
 
 /** Shortest time between two checks that the node's files still exist. */
 const checkIntervalMs = 1_000;
@@ -27,6 +36,20 @@ export function commitPages(sink: PageSink, job: Job, changes: TransactionChange
     settle(job, commitResult(refusal === "changed" ? changedError : fullError));
   }
   return job.mayHaveChanged;
+}
+
+/** Appends what the jobs have committed as one entry, adds that to `entries`, and settles the jobs. A failure leaves the pages pending. */
+export function appendJobs(sink: PageSink, jobs: readonly Job[], term: Term, entries: GroupEntries): Outcome<null> {
+  const answers = repliesOf(jobs);
+  const appended = sink.appendPending(term, answers);
+  if (!appended.ok) return appended;
+  if (appended.value !== null) {
+    entries.frames.push(appended.value);
+    if (answers.length > 0) entries.answers.push({ index: appended.value.index, bytes: answers });
+  }
+  const index = appended.value?.index ?? sink.lastIndex;
+  for (const job of jobs) settleLogged(job, withIndex(job, index));
+  return done(null);
 }
 
 /**

@@ -5,7 +5,13 @@ import type { Entropy } from "../../../../src/core/ports/mod.ts";
 import { verifyWireEntry } from "../../../../src/core/storage/log/mod.ts";
 import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
-import { type FromEngine, packRequests, SqlMemory, unpackResults } from "../../../../src/core/storage/work/mod.ts";
+import {
+  createCancelTokens,
+  type FromEngine,
+  packRequests,
+  SqlMemory,
+  unpackResults,
+} from "../../../../src/core/storage/work/mod.ts";
 import { loadInlineWriter } from "../../../../src/core/storage/workers/mod.ts";
 import type { DirectWrite, InlineWriter } from "../../../../src/core/storage/writer/mod.ts";
 import { WatchedClock } from "../work/watched-clock.ts";
@@ -60,6 +66,7 @@ function effects() {
 const inlineData = (segmentBytes = 256 * 1024) => ({
   dir: node.dir,
   wasm,
+  cells: createCancelTokens(),
   extensions: { packs: [], files: [] },
   memory: new SqlMemory(1 << 29).share(),
   foreignKeys: true,
