@@ -33,11 +33,13 @@ export async function lockStoppedDir(files: Files, system: Process, dataDir: str
 async function takeBothLocks(system: Process, dataDir: string): Promise<Outcome<() => void>> {
   const fileLock = system.lockFile(lockFileOf(dataDir));
   if (!fileLock.ok) return fileLock;
-  const unlockInode = await system.lockInode(dataDir);
-  if (unlockInode === null) {
-    fileLock.value();
-    return failed(dirInUse);
+  let unlockInode: (() => void) | null = null;
+  try {
+    unlockInode = await system.lockInode(dataDir);
+  } finally {
+    if (unlockInode === null) fileLock.value();
   }
+  if (unlockInode === null) return failed(dirInUse);
   return done(() => {
     unlockInode();
     fileLock.value();

@@ -22,6 +22,7 @@ import type { ClientService, DirectReads } from "./handlers/mod.ts";
 import type { ClientListener } from "./http-api.ts";
 import type { MissingKey } from "./missing-key.ts";
 import type { Monitoring, Profiles } from "./monitoring/mod.ts";
+import type { NodeLife } from "./node-life.ts";
 import type { NodeServices } from "./node-services.ts";
 import type { DataDir } from "./open-data-dir.ts";
 import type { OwnedPorts } from "./owned-ports.ts";
@@ -37,41 +38,6 @@ export interface NodeServerOptions {
   readonly threads?: NodeThreads;
   /** How a node that never votes deals with damage. */
   readonly damagePolicy?: DamagePolicy;
-}
-
-/**
- * Cause of a failure.
- * - `configuration`: a file that the configuration names is missing or invalid.
- * - `address`: the node can't listen on one of its addresses.
- * - `data-folder`: the data directory is locked, corrupt or not accessible.
- * - `cluster`: the node could not join or leave its cluster.
- * - `internal`: a thread, the disk or an invariant failed while the node ran.
- * - `superseded`: the node has to discard or replace its data, and should be started again at once.
- * - `stopped`: `stop` was called during `start`.
- */
-type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "superseded" | "stopped";
-
-/** Reason why a node did not start, or stopped on its own. */
-export interface NodeFailure {
-  readonly type: NodeFailureType;
-  readonly message: string;
-  /** See `HostFailure.damage`. */
-  readonly damage?: string;
-}
-
-/** How the parts of a node learn that it ends, and how they end it. */
-export interface NodeLife {
-  /** Aborted when a stop, a restart or a failure begins. It ends the search for a cluster, and background work. */
-  readonly stopping: AbortSignal;
-  /** Aborted once the host is closed, to end all remaining waits. */
-  readonly closing: AbortSignal;
-  /** False from the moment at which a stop, a restart or a failure begins. */
-  isRunning(): boolean;
-  /** Ends the node as `superseded`, after a moment for the requests in flight. */
-  restart(): void;
-  fail(failure: NodeFailure): void;
-  /** Ends the node after an unexpected exception. */
-  breakOff(error: unknown): void;
 }
 
 /**

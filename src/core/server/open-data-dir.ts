@@ -48,8 +48,9 @@ export async function openDataDir(
     if (behindMs > behindMsMin) log.log("store", behindText(behindMs));
     return done({ identity: identity.value, unlock });
   } catch (error) {
-    if (!(error instanceof FileError)) throw error;
-    return refuse(dirError(error, system.os));
+    if (error instanceof FileError) return refuse(dirError(error, system.os));
+    unlock();
+    throw error;
   }
 }
 

@@ -1,6 +1,7 @@
 import { done } from "../base/mod.ts";
 import { type DamagePolicy, firstDamagePolicy, nextDamagePolicy } from "../cluster/copy/mod.ts";
-import { type NodeExit, NodeServer } from "./node-server.ts";
+import type { NodeExit } from "./node-life.ts";
+import { NodeServer } from "./node-server.ts";
 import type { NodeServerOptions } from "./node-stages.ts";
 
 /** Runs a node, and starts it again whenever its data has been superseded. */

@@ -91,7 +91,7 @@ function startHost(
     threads: base.threads,
     damagePolicy: base.damagePolicy,
     peersForced: (index) => settlePeers(ports.files, config, identity, index),
-    replaced: life.restart,
+    replaced: () => life.restart(),
     opened: () => {
       const recovery = { timeMs: ports.clock.nowMs(), clusterId: identity.clusterId };
       if (identity.forced !== null)

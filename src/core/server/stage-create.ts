@@ -6,8 +6,9 @@ import { ChangesWebhook } from "./changes-webhook.ts";
 import { ClientService } from "./handlers/mod.ts";
 import { MissingKey } from "./missing-key.ts";
 import { Monitoring, Profiles } from "./monitoring/mod.ts";
+import type { NodeLife } from "./node-life.ts";
 import type { NodeServices } from "./node-services.ts";
-import type { NodeBase, NodeLife, NodeServerOptions, Stages } from "./node-stages.ts";
+import type { NodeBase, NodeServerOptions, Stages } from "./node-stages.ts";
 import { OwnedPorts } from "./owned-ports.ts";
 
 /** Creates the parts that answer for a node from its first moment on. Nothing is started or opened yet. */

@@ -18,7 +18,7 @@ export function form(base: NodeBase, prepared: Prepared, opened: Opened, built: 
   // On Bun, loading SQLite later would have to wait while a client's long read is being optimized.
   if (services.tokens !== null) void host.shortReads.load(true);
   else if (!host.cluster.isGuest) failOnTokens(base, host);
-  if (!life.isRunning()) return null;
+  if (!life.is("running")) return null;
   prepared.joinAddresses.report?.(host.cluster, life.stopping).catch(life.breakOff);
   openQueue(base, prepared, services);
   const download = base.backups.prepare(host, services.local, life.stopping);
@@ -51,9 +51,9 @@ function openQueue(base: NodeBase, { credentials }: Prepared, services: NodeServ
 /** Waits while a new copy is on its way, which ends this run. Resolves to true if none comes, since calls must not wait forever. */
 export async function waitsInVainForCopy({ ports, life }: NodeBase, host: NodeHost): Promise<boolean> {
   let progressMs = host.nowMs();
-  while (life.isRunning() && host.nowMs() - progressMs < lostCopyMsMax) {
+  while (life.is("running") && host.nowMs() - progressMs < lostCopyMsMax) {
     if (host.downloadPercent !== null) progressMs = host.nowMs();
     await delay(ports.timers, restorePollMs, life.closing);
   }
-  return life.isRunning();
+  return life.is("running");
 }

@@ -18,10 +18,10 @@ export async function serve(base: NodeBase, { clients }: Listening, built: Built
       isRestored: base.backups.isRestoring,
       fail: (message) => life.fail({ type: "cluster", message }),
     });
-  if (!life.isRunning()) return null;
-  await base.backups.start(host, services.requests, base.service, AbortSignal.any([life.stopping, life.closing]));
+  if (!life.is("running")) return null;
+  await base.backups.start(host, services.requests, base.service, life.stopping);
   await base.webhook.start(services);
-  if (!life.isRunning()) return null;
+  if (!life.is("running")) return null;
   services.reaper.start();
   services.maintenance.start();
   if (clients !== null) for (const line of addressLines(base.config, system.program)) base.say(line);

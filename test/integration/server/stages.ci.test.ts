@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AssertionError, cacheOwners } from "../../../src/core/base/mod.ts";
-import type { RuntimePorts } from "../../../src/core/ports/mod.ts";
+import type { RuntimePorts, WorkerEvents } from "../../../src/core/ports/mod.ts";
 import { type NodeExit, NodeServer } from "../../../src/core/server/mod.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -161,5 +161,49 @@ test("a node whose SQLite module fails to load releases its ports and its direct
   const loadWasm = (): Promise<never> => Promise.reject(new Error("no module"));
   const node = nodeAt(place, { ...usual, process: { ...system, loadWasm } }, []);
   expect(endOf(await node.start())).toBe("internal");
+  await expectRestart(place, node);
+});
+
+/** The node waits in vain for a second founder, and gives up at once. */
+const inVain = ({ raft }: Place): string[] => ["-bootstrap-expect=2", `-join=${raft}`, "-bootstrap-expect-timeout=1ms"];
+
+test("a node that finds no cluster releases everything", async () => {
+  const place = await newPlace();
+  const node = nodeAt(place, usual, inVain(place));
+  expect(endOf(await node.start())).toBe("cluster");
+  await expectRestart(place, node);
+});
+
+test("a failure overrides the shutdown of a node that has found no cluster", async () => {
+  const place = await newPlace();
+  const threads: WorkerEvents[] = [];
+  const start: RuntimePorts["workers"]["start"] = (role, data, events) => {
+    threads.push(events);
+    return usual.workers.start(role, data, events);
+  };
+  const node = nodeAt(place, { ...usual, workers: { start } }, inVain(place), (line) => {
+    if (line.startsWith("clustering failure")) threads[0]?.exit("a crash");
+  });
+  expect(await node.start()).toEqual({
+    ok: false,
+    error: { type: "internal", message: "engine thread ended: a crash" },
+  });
+  await expectRestart(place, node);
+});
+
+function breakDown(): never {
+  throw new Error("an unexpected fault");
+}
+
+test.each([
+  ["locks", () => vi.spyOn(usual.process, "lockInode").mockImplementationOnce(breakDown)],
+  ["reads", () => vi.spyOn(usual.files, "modifiedMs").mockImplementationOnce(breakDown)],
+])("a node that breaks down while it %s its directory releases the lock", async (_, breakOnce) => {
+  const place = await newPlace();
+  const spy = breakOnce();
+  onTestFinished(() => spy.mockRestore());
+  const node = nodeAt(place, usual, []);
+  const message = expect.stringContaining("an unexpected fault");
+  expect(await node.start()).toEqual({ ok: false, error: { type: "internal", message } });
   await expectRestart(place, node);
 });
