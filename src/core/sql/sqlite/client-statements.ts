@@ -2,12 +2,20 @@
  * Prepares a client's SQL, in three layers of which each calls only the next:
  *
  * 1. `prepare` may rewrite the text, to guard a table's rebuild or to use reserved row IDs. It then attaches the table rules and the tape.
- * 2. `#lookUp` finds a text's statement in the cache, on a reader also if only its literals differ.
+ * 2. `#lookUp` finds a text's statement in the cache, for a reader's SELECT and a writer's INSERT also if only its literals differ.
  * 3. `#compileGuarded` compiles it, answers some PRAGMAs itself, hides quolite's tables, and refuses writes to shadow tables.
  */
 import { done, failed, joinBytes } from "../../base/mod.ts";
 import { ResultCode } from "../bindings/mod.ts";
-import { IndexedLiterals, indexBytesMax, parameterize, RebuildGuard, wholeSchema } from "../words/mod.ts";
+import {
+  IndexedLiterals,
+  indexBytesMax,
+  type ParameterizedSql,
+  parameterizeInsert,
+  parameterizeSelect,
+  RebuildGuard,
+  wholeSchema,
+} from "../words/mod.ts";
 import type { SqlError, StatementTape } from "./api.ts";
 import type { Role } from "./authorizer.ts";
 import {
@@ -204,7 +212,7 @@ export class ClientStatements {
       return this.#compileGuarded(sql, from, "never", tape);
     const idle = this.#takeCached(sql, from);
     if (idle !== null) return done({ statement: idle, tail: from + idle.info.length });
-    const shared = from === 0 && this.#parts.role === "reader" ? this.#lookUpParameterized(sql) : null;
+    const shared = from === 0 && tape === null ? this.#lookUpParameterized(sql) : null;
     if (shared !== null) return done({ statement: shared, tail: sql.length });
     return this.#compileGuarded(sql, from, this.#reuse, tape);
   }
@@ -222,11 +230,10 @@ export class ClientStatements {
     return this.#cache.wouldRefuse ? "unlikely" : "likely";
   }
 
-  /** Returns the statement that a `SELECT` shares with those that differ only in literals, or null to use the client's own text, also for errors. */
+  /** Returns the statement that a text shares with those that differ only in literals, or null to use the client's own text, also for errors. */
   #lookUpParameterized(sql: Uint8Array): Statement | null {
-    const parameterized = parameterize(sql);
-    const indexed = parameterized && this.#indexedLiterals();
-    if (parameterized === null || indexed === null || parameterized.literals.some(indexed.has)) return null;
+    const parameterized = this.#parts.role === "reader" ? this.#parameterizeSelect(sql) : parameterizeInsert(sql);
+    if (parameterized === null) return null;
     const { text, literals } = parameterized;
     const statement = this.#takeCached(text, 0) ?? statementOf(this.#compileGuarded(text, 0, this.#reuse, null));
     if (statement === null) return null;
@@ -236,6 +243,14 @@ export class ClientStatements {
     }
     statement.bindLiterals(literals);
     return statement;
+  }
+
+  #parameterizeSelect(sql: Uint8Array): ParameterizedSql | null {
+    const parameterized = parameterizeSelect(sql);
+    const indexed = parameterized && this.#indexedLiterals();
+    return parameterized === null || indexed === null || parameterized.literals.some(indexed.has)
+      ? null
+      : parameterized;
   }
 
   /** Returns null if they are unknown. */

@@ -79,6 +79,11 @@ interface Insert {
   readonly spent: Set<bigint>;
 }
 
+function readInsert(sql: Uint8Array): KnownInsert | null {
+  const name = insertedTable(new WordReader(sql));
+  return name === null ? null : { name, table: null, rewritten: null };
+}
+
 function spend(insert: Insert, id: bigint): void {
   if (id > insert.largest) insert.largest = id;
   if (insert.replayed.length > 0) insert.spent.add(id);
@@ -236,7 +241,7 @@ export class ReservedRowIds implements RowIds {
   }
 
   /** Returns the SQL to run instead of a statement and sets `insert`, or returns null. */
-  rewrite(statement: SqlStatement, sql: Uint8Array, tape: StatementTape | null): Uint8Array | null {
+  rewrite(statement: Statement, sql: Uint8Array, tape: StatementTape | null): Uint8Array | null {
     const { shared, tenant, settings } = this.#connection;
     const original = tape?.original;
     const mayReserve = original === undefined ? this.source !== "sqlite" : original.rowIds.length > 0;
@@ -293,11 +298,10 @@ export class ReservedRowIds implements RowIds {
     return { sql: joinBytes(pieces), rowCount, reusesIds: mayReuse && insertsRowByRow(this.#connection, sql) };
   }
 
-  #know(statement: SqlStatement, sql: Uint8Array): KnownInsert | null {
-    if (!this.#known.has(statement)) {
-      const name = insertedTable(new WordReader(sql));
-      this.#known.set(statement, name === null ? null : { name, table: null, rewritten: null });
-    }
+  #know(statement: Statement, sql: Uint8Array): KnownInsert | null {
+    // The rewritten text has this client's literals, so the next user of the statement must not get it.
+    if (statement.hasLiterals) return readInsert(sql);
+    if (!this.#known.has(statement)) this.#known.set(statement, readInsert(sql));
     return this.#known.get(statement) ?? null;
   }
 

@@ -2,6 +2,7 @@
 
 export { foldCase } from "../../base/names/mod.ts";
 export { withExplainArguments } from "./explain-arguments.ts";
+export { parameterizeInsert } from "./insert-literals.ts";
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
 export { placeholderCount } from "./placeholders.ts";
 export { failFunction, RebuildGuard } from "./rebuild-guard.ts";
@@ -52,5 +53,5 @@ export {
   wordOf,
 } from "./tokens.ts";
 export { builtInModules, contentOf, innerEndings, isBuiltIn, isDerived, moduleOf } from "./virtual-table.ts";
-export { IndexedLiterals, indexBytesMax, type ParameterizedSql, parameterize } from "./where-literals.ts";
+export { IndexedLiterals, indexBytesMax, type ParameterizedSql, parameterizeSelect } from "./where-literals.ts";
 export { endsAt, isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

@@ -1,18 +1,21 @@
 import { foldCase } from "../../base/names/mod.ts";
 import { isBlankFrom, isParameterSign, WordReader } from "./word-reader.ts";
 
-/** A `SELECT` with parameters in place of its literals. */
-export interface ParameterizedSql {
-  /** Valid until the next call of `parameterize`. */
+/** An integer, a text in UTF-8, or a real. */
+export type Literal = number | Uint8Array | { readonly real: number };
+
+/** A statement with parameters in place of its literals. */
+export interface ParameterizedSql<Value extends Literal = Literal> {
+  /** Valid until the next statement is parameterized. */
   readonly text: Uint8Array;
-  /** The value of each parameter: an integer, or a text in UTF-8. */
-  readonly literals: readonly (number | Uint8Array)[];
+  /** The value of each parameter. */
+  readonly literals: readonly Value[];
 }
 
 /** This is also the lowest `-sql-length-max`, so shortening a statement never lets it pass that limit. */
-const textBytesMax = 1024;
+export const parameterizedBytesMax = 1024;
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-const scratch = new Uint8Array(textBytesMax);
+const scratch = new Uint8Array(parameterizedBytesMax);
 const [quote, open, close, comma, questionMark] = [0x27, 0x28, 0x29, 0x2c, 0x3f];
 const clauseEnds = ["order", "limit", "group", "having", "window", "union", "except", "intersect"];
 /** SQLite fails on some `OR` terms with parameters ("internal query planner error"), and a `CASE` may match an expression index. */
@@ -29,8 +32,8 @@ const isAmong = (signs: string, byte = 0): boolean => signs.includes(String.from
  * Only integers above 1 and strings without inner quotes are replaced, and only in the outermost `WHERE`. A statement stays as it is if
  * it has parameters, `OR`, `CASE`, `WITH` or over 1 KiB.
  */
-export function parameterize(sql: Uint8Array): ParameterizedSql | null {
-  if (sql.length > textBytesMax) return null;
+export function parameterizeSelect(sql: Uint8Array): ParameterizedSql<number | Uint8Array> | null {
+  if (sql.length > parameterizedBytesMax) return null;
   const words = new WordReader(sql);
   if (!words.take("select")) return null;
   const literals: (number | Uint8Array)[] = [];
@@ -121,9 +124,13 @@ function endsCondition(sql: Uint8Array, words: WordReader): boolean {
 const isComparison = (sql: Uint8Array, at: number): boolean =>
   sql[at] === 0x3d || ((sql[at] === 0x3c || sql[at] === 0x3e) && sql[at - 1] !== sql[at] && sql[at - 1] !== 0x2d);
 
+/** Returns the value of the string between `at` and `end`, or null if it has inner quotes or is not closed. */
+export const stringAt = (sql: Uint8Array, at: number, end: number): Uint8Array | null =>
+  sql.indexOf(quote, at + 1) === end - 1 ? sql.subarray(at + 1, end - 1) : null;
+
 /** Returns the value of a string without inner quotes, or of a safe integer. Not 0 or 1, which the planner expects to match more rows. */
 function literalAt(sql: Uint8Array, at: number, end: number): number | Uint8Array | null {
-  if (sql[at] === quote) return sql.indexOf(quote, at + 1) === end - 1 ? sql.subarray(at + 1, end - 1) : null;
+  if (sql[at] === quote) return stringAt(sql, at, end);
   let value = 0;
   for (let place = at; place < end; place++) {
     const digit = (sql[place] ?? 0) - 0x30;

@@ -70,6 +70,11 @@ export class WordReader {
     return this.at >= this.#sql.length || this.#sql[this.at] === semicolon;
   }
 
+  /** Continues with the first token at or after `position`. */
+  moveTo(position: number): void {
+    this.at = skipBlanks(this.#sql, position);
+  }
+
   /** Reads the next token if it is this word, which must be in lower case. */
   take(word: string): boolean {
     const sql = this.#sql;

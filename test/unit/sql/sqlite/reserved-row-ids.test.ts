@@ -97,6 +97,14 @@ const unique = "CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE)";
 const triggered = `${unique}; CREATE TABLE log(id); CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO log VALUES(new.id); END`;
 const counting = "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE)";
 
+test("INSERTs that share a prepared statement keep their own values when they are rewritten", async () => {
+  const connection = database(await startSqlite(), unique).writer;
+  connection.rowIds.source = "reserved";
+  for (const value of [10, 20]) rows(connection, `INSERT INTO t VALUES(NULL, ${value})`);
+  rows(connection, "INSERT INTO t VALUES(NULL, ?)", 30);
+  expect(rows(connection, "SELECT a FROM t ORDER BY id")).toEqual([[10], [20], [30]]);
+});
+
 test.each(["reserved", "shared"] as const)(
   "no other thread gets an ID between those of one INSERT (%s)",
   async (source) => {

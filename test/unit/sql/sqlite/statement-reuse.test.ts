@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { Statement } from "../../../../src/core/sql/sqlite/statement.ts";
-import { parameterize } from "../../../../src/core/sql/words/mod.ts";
+import { parameterizeSelect } from "../../../../src/core/sql/words/mod.ts";
 import { selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
 import { MemorySnapshots } from "./memory-store.ts";
 import { bind, database, prepare, rows, run, startSqlite, stepAll, utf8, type Value } from "./sqlite-fixture.ts";
@@ -218,14 +218,14 @@ test.each([
   expect(prepare(connection, "SELECT * FROM t WHERE a = 5")).toMatchObject({ sql: "SELECT * FROM t WHERE a = 5" });
 });
 
-// Only readers replace literals, so the writer shows what SQLite does with the client's own text.
+// Only readers replace the literals of a SELECT, so the writer shows what SQLite does with the client's own text.
 test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", async () => {
   let compared = 0;
   await fc.assert(
     fc.property(selectWithLiterals, (sql) => {
       const expected = answer(writer, sql);
       expect(answer(reader, sql)).toEqual(expected);
-      const parameterized = parameterize(utf8(sql));
+      const parameterized = parameterizeSelect(utf8(sql));
       if (parameterized === null || "error" in expected) return;
       const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
       const used = prepare(reader, sql);
@@ -245,4 +245,43 @@ test("a generated SELECT gives the same answer by the same plan with parameters 
     { numRuns: 3_000 },
   );
   expect(compared).toBeGreaterThan(400);
+});
+
+test("INSERTs that differ only in their literals share one prepared statement, which has no parameters for the client", async () => {
+  const connection = database(await startSqlite(), "CREATE TABLE t(a, b)").writer;
+  const used = twenty((id) => `INSERT INTO t VALUES(${id}, 'name ${id}')`).map((sql) => {
+    const statement = prepare(connection, sql);
+    expect([statement.parameterCount, stepAll(statement)]).toEqual([0, []]);
+    statement.release();
+    return statement;
+  });
+  expect(new Set(used).size).toBe(1);
+  expect(runOne(connection, "INSERT INTO t VALUES(?, ?)", 1)).toEqual([]);
+  expect(rows(connection, "SELECT sum(a), count(DISTINCT b), count(b) FROM t")).toEqual([[231, 20, 20]]);
+});
+
+test("an INSERT stores the same values and fails in the same way with parameters in place of its literals", async () => {
+  const schema = "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b TEXT, c INTEGER, d REAL, e NUMERIC CHECK(e IS NOT 7))";
+  const sqlite = await startSqlite();
+  const shared = database(sqlite, schema).writer;
+  const plain = database(sqlite, schema).writer;
+  const literal = fc.oneof(
+    fc.stringMatching(/^-?\d{1,15}$/),
+    fc.stringMatching(/^-?\d{1,7}\.\d{0,8}$/),
+    fc.stringMatching(/^-?0\.\d{0,14}$/),
+    fc.stringMatching(/^'[ 0-9.ež]{0,4}'$/),
+    fc.constantFrom("NULL", "TRUE", "7", "-0", "-0.0", "unknown"),
+  );
+  const row = fc.tuple(fc.constantFrom("NULL", "NULL", "1", "'2'", "2.5"), ...Array.from({ length: 5 }, () => literal));
+  const stored = "SELECT *, typeof(a), typeof(c), typeof(e) FROM t";
+  fc.assert(
+    fc.property(fc.array(row, { minLength: 1, maxLength: 3 }), (values) => {
+      const sql = `INSERT INTO t VALUES ${values.map((one) => `(${one})`)}`;
+      // A second statement keeps the literals in the first.
+      expect(run(shared, sql)).toEqual(run(plain, `${sql}; SELECT 1 WHERE 0`));
+      expect(rows(shared, stored)).toEqual(rows(plain, stored));
+      for (const connection of [shared, plain]) rows(connection, "DELETE FROM t");
+    }),
+    { numRuns: 1_000 },
+  );
 });

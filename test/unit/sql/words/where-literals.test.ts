@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { IndexedLiterals, parameterize } from "../../../../src/core/sql/words/mod.ts";
+import { IndexedLiterals, parameterizeSelect } from "../../../../src/core/sql/words/mod.ts";
 
 const decoder = new TextDecoder();
 
 function rewritten(sql: string) {
-  const found = parameterize(new TextEncoder().encode(sql));
+  const found = parameterizeSelect(new TextEncoder().encode(sql));
   const values = found?.literals.map((value) => (typeof value === "number" ? value : decoder.decode(value)));
   return found && [decoder.decode(found.text), ...(values ?? [])];
 }
