@@ -1,5 +1,5 @@
 import { markLength, sequenceLength } from "../results/mod.ts";
-import { escapeLength, type JsonString, partOf, shortNumber, textOf, utf8Of } from "./json-text.ts";
+import { escapeLength, type JsonString, partOf, shortNumber, skipShortEscapes, textOf, utf8Of } from "./json-text.ts";
 
 /** Kind of a JSON value, by its first byte. */
 export type JsonKind = "string" | "number" | "true" | "false" | "null" | "array" | "object";
@@ -180,7 +180,7 @@ export class JsonScanner {
         const length = byte === backslash ? escapeLength(bytes, at) : sequenceLength(bytes, at, bytes.length);
         if (length === 0) throw new NotJson(byte < 0x80 ? -1 : at);
         isEscaped ||= byte === backslash;
-        at += length;
+        at = byte === backslash && length === 2 ? skipShortEscapes(bytes, at + length) : at + length;
         wordsFrom = at + runBytes;
       }
     }
