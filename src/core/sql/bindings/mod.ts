@@ -42,7 +42,7 @@ export {
   wasmFunction,
 } from "./heap.ts";
 export { PageFile, ReaderFile, ScanFile, WriterFile } from "./page-file.ts";
-export { ScanCaches } from "./scan-cache.ts";
+export { nestedCacheBytes, ScanCaches } from "./scan-cache.ts";
 export type { GrowthCheck, SharedMemory } from "./shared-memory.ts";
 export type { PageStore, ScratchDisk, SnapshotStore, Tenant, TransactionStore, WritablePageStore } from "./stores.ts";
 export { Vfs, type VfsPorts } from "./vfs.ts";

@@ -62,11 +62,15 @@ export abstract class PageFile implements VfsFile {
     this.written = written;
   }
 
-  /** Lets `growth` size the page cache of the connection that `open` opens on this file. That of a named database is small anyway. */
+  /** Lets `growth` size the page cache of the connection that `open` opens on this file. */
   withGrowingCache<T>(growth: CacheGrowth, open: () => T): T {
-    if (this.#store.isNested === true) return open();
     this.#growth = growth;
     return growth.limiting(this.#store.pageSize, open);
+  }
+
+  /** Whether a miss says anything about the right size of the cache. A named database's is cleared too often for that. */
+  protected get countsMisses(): boolean {
+    return this.#store.isNested !== true;
   }
 
   /** Replaces the fields of page 1 that SQLite must not see as they are stored. */
@@ -76,7 +80,7 @@ export abstract class PageFile implements VfsFile {
     const { pageSize, pageCount } = this.#store;
     const pgno = Math.floor(offset / pageSize) + 1;
     const isWholePage = length === pageSize && (pgno - 1) * pageSize === offset && pgno <= pageCount;
-    if (isWholePage) this.#growth?.missed(pgno, pageSize);
+    if (isWholePage && this.countsMisses) this.#growth?.missed(pgno, pageSize);
     if (isWholePage && this.#readDirectly(pgno, into, length)) return ResultCode.ok;
     const readable = Math.max(0, Math.min(length, pageCount * pageSize - offset));
     const page = this.#buffer();
@@ -287,6 +291,10 @@ export class ScanFile extends ReaderFile {
     this.#scans = scans;
   }
 
+  protected override get countsMisses(): boolean {
+    return this.#store.isNested !== true || this.#reads > scanReads;
+  }
+
   override read(into: number, length: number, offset: number): number {
     const store = this.#store;
     this.#reads = offset === changeCounterAt ? 0 : this.#reads + 1;
@@ -300,7 +308,7 @@ export class ScanFile extends ReaderFile {
   }
 
   override close(): void {
-    this.#scans.caches.delete(this.#store);
+    this.#scans.remove(this.#store);
     super.close();
   }
 }

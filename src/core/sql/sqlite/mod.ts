@@ -5,6 +5,7 @@ export {
   isTransientCode,
   NoMemoryError,
   namingRandomRowId,
+  nestedCacheBytes,
   outOfMemory,
   type PageStore,
   ResultCode,

@@ -5,12 +5,11 @@ import { type DatabaseRows, pgnoMax, type StoredDatabase } from "./database-rows
 import { pageCountIn } from "./packed-page.ts";
 import { clearSlack, trunkEnd, trunksOf } from "./unused-bytes.ts";
 
-/** A transaction counts as a scan once it has read this many pages in order. */
-const scanReads = 512;
-/** A read is in order if it advances by at most this many pages, because pages of indexes lie between those of their table. */
-const stepPagesMax = 16;
-/** A database up to this size may fit into the default database's page cache, so its scans don't bypass that cache. */
-const cachedBytesMax = 48 * 1024 * 1024;
+/**
+ * A transaction reads this many pages by SQL, and further ones directly. Short requests gain from the default database's page cache, which
+ * outlasts writes and switches between tenants. A long one would only fill that cache with a second copy of its pages.
+ */
+const sqlReadsMax = 512;
 
 /** Returns the pages of the database that `DatabaseRows.find` finds, or null if there is none. */
 export function pagesOf(rows: DatabaseRows, name: string, identity?: DatabaseIdentity): DatabasePages | null {
@@ -34,8 +33,8 @@ export class DatabasePages implements TransactionStore {
   #pagesMax = 0;
   /** True if SQLite's page cache must not outlive the transaction. */
   #isOutdated = false;
-  #lastPgno = 0;
-  #orderedReads = 0;
+  /** The number of pages that the current transaction has read. */
+  #reads = 0;
 
   constructor(rows: DatabaseRows, database: StoredDatabase) {
     this.#rows = rows;
@@ -65,6 +64,10 @@ export class DatabasePages implements TransactionStore {
     return this.#database.identity;
   }
 
+  get isBackup(): boolean {
+    return this.#rows.isBackup;
+  }
+
   /** The page count that a transaction may reach. A database over its quota can still be changed and shrunk. */
   get pagesMax(): number {
     const allowed = Math.floor((this.limits.bytesMax ?? Number.POSITIVE_INFINITY) / this.pageSize);
@@ -76,13 +79,14 @@ export class DatabasePages implements TransactionStore {
     this.#rows = rows;
     this.#database = database;
     this.written.clear();
+    this.#reads = 0;
     this.#firstPage = this.#rows.firstPage(database, this.#firstPage);
     this.pageCount = pageCountIn(this.#firstPage);
     this.#isOutdated = true;
   }
 
   pin(): void {
-    this.#orderedReads = 0;
+    this.#reads = 0;
     if (this.#isOutdated) this.stamp = (this.stamp + stampStep) >>> 0;
     this.#isOutdated = false;
     this.pageCount = pageCountIn(this.#firstPage);
@@ -93,15 +97,8 @@ export class DatabasePages implements TransactionStore {
 
   readPage(pgno: number, into: Uint8Array): void {
     if (pgno === 1) into.set(this.#firstPage);
-    else if (!this.#readInScan(pgno, into)) this.#rows.read(this.#database, pgno, into);
-  }
-
-  /** Fast path for scans of large databases. Returns false for other reads, which gain more from the page cache. */
-  #readInScan(pgno: number, into: Uint8Array): boolean {
-    if (this.pageCount * this.pageSize <= cachedBytesMax) return false;
-    const isInOrder = pgno > this.#lastPgno && pgno <= this.#lastPgno + stepPagesMax;
-    this.#lastPgno = pgno;
-    return isInOrder && ++this.#orderedReads > scanReads && this.#rows.readDirectly(this.#database, pgno, into);
+    else if (++this.#reads <= sqlReadsMax || !this.#rows.readDirectly(this.#database, pgno, into))
+      this.#rows.read(this.#database, pgno, into);
   }
 
   /** Fills `into` with pages, beginning with `pgno`. */

@@ -99,6 +99,11 @@ export class DatabaseRows {
     this.#snapshot = snapshot;
   }
 
+  /** See `SnapshotStore`. */
+  get isBackup(): boolean {
+    return this.#snapshot?.isBackup === true;
+  }
+
   /** Returns null if there is no such database, or if its identity is not `wanted`. */
   find(name: string, wanted?: DatabaseIdentity): StoredDatabase | null {
     const found = this.connection.runNested(

@@ -1,7 +1,13 @@
 import { type DatabaseIdentity, messageOf, present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
-import { type ConnectionOptions, noCounters, type SqlConnection, UnusableConnection } from "../../sql/sqlite/mod.ts";
+import {
+  type ConnectionOptions,
+  nestedCacheBytes,
+  noCounters,
+  type SqlConnection,
+  UnusableConnection,
+} from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
 import type { SchemaCache } from "./schema-cache.ts";
@@ -24,8 +30,6 @@ type Opener = (
   options: Pick<ConnectionOptions, "attach" | "cacheBytes" | "tenant">,
 ) => Omit<ShownDatabase, "limits">;
 
-/** Small, because the default database's cache has the same pages, and this one only serves a single request. */
-const cacheBytes = 2 * 1024 * 1024;
 /** Limits the memory for the schemas that are remembered while the snapshot stays the same. */
 const foundBytesMax = { usual: 2 * 1024 * 1024, smallNode: 256 * 1024 } as const;
 
@@ -109,6 +113,11 @@ export class NamedConnection {
       opened.connection.forgetSchema();
   }
 
+  /** Empties the current database's page cache. */
+  shrink(): void {
+    void this.#opened?.connection.run("PRAGMA shrink_memory");
+  }
+
   /** Leaves the cache as it is. If the connection has an open write transaction, the default database's transaction must be rolled back afterwards. */
   close(): void {
     this.rows.isDiscarding = true;
@@ -165,7 +174,11 @@ export class NamedConnection {
   #openOn({ name, database, schema }: Target): SchemaConnection {
     const pages = new DatabasePages(this.rows, database);
     const user = { name, attach: this.#attach };
-    const options = { cacheBytes, tenant: () => ({ name: user.name }), attach: (other: string) => user.attach(other) };
+    const options = {
+      cacheBytes: nestedCacheBytes,
+      tenant: () => ({ name: user.name }),
+      attach: (other: string) => user.attach(other),
+    };
     const shown = openOrUnusable(() => this.#open(pages, options));
     return { ...shown, pages, layout: layoutOf(pages), schema, copy: null, user, database, isAdmitted: false };
   }

@@ -1,10 +1,10 @@
 /**
- * Finds rows of `sqlite_pages` by walking its B-tree (sqlite.org/fileformat2.html §1.6), because in a scan, one SQL statement for
+ * Finds rows of `sqlite_pages` by walking its B-tree (sqlite.org/fileformat2.html §1.6), because in a long read, one SQL statement for
  * each page costs more than reading the page. The finder only accepts a well-formed row with exactly the wanted ID. It leaves
  * everything else to SQL, so that SQLite alone decides what is corrupt.
  *
- * A reader thread uses it once it has read 512 pages of a database above 48 MiB in order. The pages still come from the snapshot, so
- * their checksums are verified and live queries record them.
+ * A reader thread uses it once a transaction has read 512 pages. The pages still come from the snapshot, so their checksums
+ * are verified and live queries record them.
  */
 import type { PageStore } from "../../sql/sqlite/mod.ts";
 import { localBytesOf, PageType, pgnoBytes, usableBytesIn } from "./btree-pages.ts";

@@ -143,6 +143,10 @@ export class DefaultDatabasePages implements WritablePageStore {
     this.#store.readPage(pgno, into);
   }
 
+  viewPage(pgno: number): Uint8Array | null {
+    return this.#store.viewPage?.(pgno) ?? null;
+  }
+
   writePage(pgno: number, bytes: Uint8Array): boolean {
     if (this.isClearing) clearSlack(pgno, bytes, this.pageCount);
     return this.#store.writePage(pgno, bytes);

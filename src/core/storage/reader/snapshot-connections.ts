@@ -95,7 +95,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #connectionsMax: number;
   readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
-  /** The only connection that gets `hasScanCache`. It is kept and used in preference to the others. */
+  /** The only connection to the default database that gets `hasScanCache`. It is kept and used in preference to the others. */
   #scanning: SnapshotConnection<Pages> | null = null;
   /** Outlives generations, so that one interrupted read does not cost all tenants their parsed schemas. */
   #schemas: SchemaCache;
@@ -149,8 +149,9 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     const idle = this.#idle.at(-1);
     if (idle !== this.#scanning) return;
     const { instanceBytes, scanBytes } = idle.connection.memoryUse();
-    if (scanBytes > 0 && instanceBytes + scanBytes > 0.95 * softHeapBytes)
-      void idle.connection.run("PRAGMA shrink_memory");
+    if (scanBytes === 0 || instanceBytes + scanBytes <= 0.95 * softHeapBytes) return;
+    void idle.connection.run("PRAGMA shrink_memory");
+    idle.named.shrink();
   }
 
   /** Returns `taken`, or a replacement if the watchdog has aborted it. Null if there is no memory for a replacement. */
@@ -191,12 +192,10 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
       const hasScanCache = this.#options.hasScanCache === true && (this.#scanning?.connection.isAborted ?? true);
       const first = open(pages, { hasScanCache });
       // Direct reads would bypass `onPageRead`, by which the main thread keeps its deadline.
-      const rows = new DatabaseRows(
-        first.connection,
-        this.#options.onPageRead === undefined ? pages : null,
-        parts.quotaReached,
-      );
-      const named = new NamedConnection(rows, open, this.#schemas);
+      const readsDirectly = this.#options.onPageRead === undefined;
+      const rows = new DatabaseRows(first.connection, readsDirectly ? pages : null, parts.quotaReached);
+      const namedOptions = { hasScanCache: readsDirectly && this.#options.hasScanCache === true };
+      const named = new NamedConnection(rows, (store, own) => open(store, { ...own, ...namedOptions }), this.#schemas);
       const opened = { ...first, limits: {}, pages, named, generation: this.#generation };
       if (hasScanCache) this.#scanning = opened;
       return opened;

@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { ConnectionOptions } from "../../../../src/core/sql/sqlite/mod.ts";
+import { type ConnectionOptions, nestedCacheBytes, type SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { Rng } from "../../../support/rng.ts";
 import { ownSqlite } from "../../storage/writer/group-fixture.ts";
 import { MemorySnapshots, MemoryStore } from "../sqlite/memory-store.ts";
+import { database, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
 
 const mebibyte = 1024 * 1024;
 
@@ -59,4 +60,23 @@ test("a page cache doesn't grow for pages that are read again because it was cle
   }
   read(1_400, 12);
   expect(cacheMib()).toBe(4);
+});
+
+test("a named database's cache grows in long reads, and takes the large cache's memory from the default database", async () => {
+  const sqlite = await startSqlite({ scanCacheBytes: 24 * mebibyte });
+  const { store } = database(
+    sqlite,
+    "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) SELECT zeroblob(3000) AS v FROM n",
+  );
+  const options = { foreignKeys: false, hasScanCache: true };
+  const outer = sqlite.openReader(new MemorySnapshots(store), options);
+  const nestedPages = Object.assign(new MemorySnapshots(store), { isNested: true });
+  const named = sqlite.openReader(nestedPages, { ...options, cacheBytes: nestedCacheBytes });
+  const cachesMibAfter = (connection: SqlConnection, rowCount: number): readonly number[] => {
+    for (let scan = 0; scan < 4; scan++) rows(connection, `SELECT count(v) FROM t WHERE rowid < ${rowCount}`);
+    return [outer, named].map((one) => Math.round(one.memoryUse().cacheBytes() / mebibyte));
+  };
+  expect(cachesMibAfter(named, 1500)).toEqual([0, 2]);
+  expect(cachesMibAfter(outer, 5000)).toEqual([20, 2]);
+  expect(cachesMibAfter(named, 5000)).toEqual([16, 20]);
 });

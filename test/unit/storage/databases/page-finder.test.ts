@@ -166,11 +166,18 @@ test("a page number beyond the largest doesn't reach the next database", () => {
   expect(isSound).toBe(false);
 });
 
-test("a small database keeps using the page cache, even in a scan", () => {
+test("a transaction uses SQL for its first pages, and the finder for all further ones, in any order", () => {
   const { snapshot, rows } = setUp(4096, 512, 400);
   rows.connection.run("BEGIN");
   const pages = present(pagesOf(rows, "a"), "a exists");
   expect(pages.pageCount).toBeGreaterThan(700);
-  pages.readPages(1, new Uint8Array(pages.pageCount * pages.pageSize));
-  expect(snapshot.reads).toBe(0);
+  const directReadsAfter = (count: number): number => {
+    snapshot.reads = 0;
+    pages.pin();
+    for (let nth = 0; nth < count; nth++) pages.readPage(pages.pageCount - nth, new Uint8Array(pages.pageSize));
+    pages.release();
+    return snapshot.reads;
+  };
+  expect([directReadsAfter(500), directReadsAfter(500)]).toEqual([0, 0]);
+  expect(directReadsAfter(700)).toBeGreaterThan(10);
 });
