@@ -43,6 +43,7 @@ import type {
   ServiceCall,
   StatementCall,
 } from "../service/mod.ts";
+import { kinds } from "../sql/kinds/mod.ts";
 import type { ClientCommand, LeaseRequest } from "../sql/request/mod.ts";
 import { choiceOf, idempotencyKeyOf, liftedTimeoutMs, plainOptions, withKey } from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
@@ -176,10 +177,7 @@ export class NodeTransport implements Transport {
   }
 
   async command(command: ClientCommand): Promise<void> {
-    const reply = await this.#reply(
-      () => ({ endpoint: "catalog", format: null, body: encode(command), requestOptions }),
-      null,
-    );
+    const reply = await this.#reply(() => ({ kind: kinds.catalog, body: encode(command), requestOptions }), null);
     this.#audit(`${command.type} database`, command.name, reply.type === "json" && reply.failure === null);
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
@@ -392,8 +390,7 @@ export class NodeTransport implements Transport {
 }
 
 const callOf = (request: HranaRequest, given: RequestOptions, key?: string): StatementCall => ({
-  endpoint: "request",
-  format: formatOf(request),
+  kind: kinds.request[formatOf(request)],
   body: encode(request),
   requestOptions: key === undefined ? given : withKey(given, idempotencyKeyOf("", key, null)),
 });

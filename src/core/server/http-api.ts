@@ -18,6 +18,7 @@ import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, isLoopback, isUnspecifiedIp } from "../config/mod.ts";
 import type { AcceptGuest, HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import { housekeeper, internalOptions, type Service } from "../service/mod.ts";
+import { kinds } from "../sql/kinds/mod.ts";
 import { asOwnSql, plainOptions } from "../sql/results/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress } from "./bound-address.ts";
@@ -276,10 +277,7 @@ async function serveInThreads(
 async function confirmLeadership(service: Service): Promise<boolean> {
   const body = new TextEncoder().encode(asOwnSql("SELECT 1"));
   const requestOptions = internalOptions("linearizable", plainOptions, 0);
-  const reply = await service.submit(
-    { endpoint: "query", format: "text", body, requestOptions, isBarrier: true },
-    housekeeper,
-  );
+  const reply = await service.submit({ kind: kinds.query.text, body, requestOptions, isBarrier: true }, housekeeper);
   return reply.type === "json" && reply.failure === null;
 }
 

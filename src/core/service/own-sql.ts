@@ -1,4 +1,5 @@
 import { done, failed, type JsonObject, type Outcome, plainMessage } from "../base/mod.ts";
+import { kinds } from "../sql/kinds/mod.ts";
 import {
   analyzeCandidates,
   type DatabaseCommand,
@@ -83,8 +84,7 @@ export class OwnSql {
     requestOptions: RequestOptions,
   ): Result<readonly Row[]> {
     const call = {
-      endpoint: "query",
-      format: "json",
+      kind: kinds.query.json,
       body: encode([[asOwnSql(sql), ...parameters]]),
       requestOptions,
     } as const;
@@ -102,8 +102,7 @@ export class OwnSql {
   ): Result<Answer<Partial<Entries<never>>>> {
     const body = typeof sql === "string" ? encode([this.#marked(sql)]) : sql;
     const answer = await this.#submit<Partial<Entries<never>>>({
-      endpoint: "execute",
-      format: "json",
+      kind: kinds.execute.json,
       body,
       requestOptions,
     });
@@ -122,7 +121,7 @@ export class OwnSql {
       value === null ? { type: "null" } : { type: typeof value === "number" ? "integer" : "text", value: `${value}` };
     const steps = statements.map(([sql, ...values]) => ({ stmt: { sql: this.#marked(sql), args: values.map(argOf) } }));
     const body = encode({ batch: { steps } });
-    const answer = await this.#submit<{ result: Steps }>({ endpoint, format: "single", body, requestOptions });
+    const answer = await this.#submit<{ result: Steps }>({ kind: kinds[endpoint].single, body, requestOptions });
     if (!answer.ok) return answer;
     const { step_results: results, step_errors: errors } = answer.value.body.result;
     for (const [at, error] of errors.entries()) if (error !== null) return failed(statementFailure(at, error.message));
@@ -135,7 +134,7 @@ export class OwnSql {
     requestOptions: RequestOptions,
   ): Result<readonly (string | null)[]> {
     const body = encode({ requests: [...statements.map((sql) => ({ type: "describe", sql })), { type: "close" }] });
-    const call = { endpoint: "query", format: "pipeline", body, requestOptions } as const;
+    const call = { kind: kinds.query.pipeline, body, requestOptions } as const;
     const answer = await this.#submit<{ results: readonly { readonly error?: Failure }[] }>(call);
     return answer.ok
       ? done(answer.value.body.results.map(({ error }) => (error ? plainMessage(error) : null)))
@@ -178,7 +177,7 @@ export class OwnSql {
     requestOptions = internalOptions("weak"),
   ): Result<Answer<DatabaseCommandReply>> {
     const body = encode("unchecked" in command ? command.unchecked : command);
-    const call = { endpoint: "catalog", format: null, body, requestOptions } as const;
+    const call = { kind: kinds.catalog, body, requestOptions } as const;
     return this.#submit(call, (failure) => textReply(failure, 500));
   }
 

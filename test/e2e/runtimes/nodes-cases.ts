@@ -6,7 +6,8 @@ import { join } from "node:path";
 import type { RuntimePorts, WorkerHandle, Workers } from "../../../src/core/ports/mod.ts";
 import { type NodeExit, NodeServer } from "../../../src/core/server/mod.ts";
 import type { Caller, ReadLevel, Service, StatementCall } from "../../../src/core/service/mod.ts";
-import { plainOptions, type StatementEndpoint } from "../../../src/core/sql/results/mod.ts";
+import { kinds } from "../../../src/core/sql/kinds/mod.ts";
+import { plainOptions } from "../../../src/core/sql/results/mod.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
@@ -16,9 +17,8 @@ import type { Cases } from "./verdicts.ts";
 
 const caller: Caller = { isClosed: () => false, remoteAddress: "this process", authorization: null };
 
-const callOf = (endpoint: StatementEndpoint, sql: string, level: ReadLevel): StatementCall => ({
-  endpoint,
-  format: "json",
+const callOf = (endpoint: "execute" | "query", sql: string, level: ReadLevel): StatementCall => ({
+  kind: kinds[endpoint].json,
   body: new TextEncoder().encode(JSON.stringify([sql])),
   requestOptions: {
     options: plainOptions,
@@ -31,7 +31,7 @@ const callOf = (endpoint: StatementEndpoint, sql: string, level: ReadLevel): Sta
   },
 });
 
-async function submit(service: Service, endpoint: StatementEndpoint, sql: string, level: ReadLevel): Promise<string> {
+async function submit(service: Service, endpoint: "execute" | "query", sql: string, level: ReadLevel): Promise<string> {
   const reply = await service.submit(callOf(endpoint, sql, level), caller);
   return reply.type === "json" ? new TextDecoder().decode(reply.body) : JSON.stringify(reply);
 }

@@ -5,6 +5,7 @@ import { parseParameters } from "../../../src/core/api/http/parameters.ts";
 import { createHasher, logIndex, nodeId, term } from "../../../src/core/base/mod.ts";
 import { PeerNetwork } from "../../../src/core/peers/transport/peer-network.ts";
 import type { CallArguments, CallName } from "../../../src/core/peers/wire/mod.ts";
+import { kinds } from "../../../src/core/sql/kinds/mod.ts";
 import { ports as nodePorts } from "../../../src/runtime/node/ports.ts";
 import { compression } from "../../../src/runtime/shared/compression.ts";
 import { clock, timers } from "../../../src/runtime/shared/mod.ts";
@@ -168,9 +169,9 @@ describe("a cluster with credentials", () => {
       const ask = { first: 1, hashes: new BigUint64Array(0) };
       const calls = [
         () => endOf("read-index", { term: term(1) }),
-        () => endOf("statements", { endpoint: "execute", format: "json", requestOptions, write: null }),
-        () => endOf("statements", { endpoint: "query", format: "json", requestOptions, write: null }),
-        () => endOf("statements", { endpoint: "query", format: "json", requestOptions, write: null }, basic("node")),
+        () => endOf("statements", { kind: kinds.execute.json, requestOptions, write: null }),
+        () => endOf("statements", { kind: kinds.query.json, requestOptions, write: null }),
+        () => endOf("statements", { kind: kinds.query.json, requestOptions, write: null }, basic("node")),
         () => endOf("backup", backup),
         () => endOf("backup", backup, basic("node")),
         () => endOf("load", {}),

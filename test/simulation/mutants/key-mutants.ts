@@ -9,7 +9,7 @@ export const keyMutants: readonly Mutant[] = [
     name: "unchanged-write-keeps-no-key",
     about: "a delayed copy of a failed compare-and-swap succeeds",
     file,
-    from: "if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;",
+    from: "if (!request.kind.isHrana && runner.hasOnlyRead) return outcome;",
     to: "if (!runner.mayHaveChanged) return outcome;",
     where: { ...alone, uses },
     seedsMax: 40,

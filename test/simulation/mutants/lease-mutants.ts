@@ -20,8 +20,8 @@ export const leaseMutants: readonly Mutant[] = [
     file: `${dir}/leases.ts`,
     from: "this.keeper?.end();\n      this.keeper = leads ? new LeaseKeeper(context, ports) : null;",
     to: `const statements: typeof context.local.statements = (work, caller) =>
-        work.endpoint === "execute" && work.format === "single" && cluster.role !== "leader"
-          ? service.submit({ endpoint: "execute", format: "single", body: work.body, requestOptions: { ...work.requestOptions, linearizableTimeoutMs: 0, timeoutMs: 5_000, redirect: false } }, { ...caller, authorization: null })
+        work.kind.isWrite && work.kind.format === "single" && cluster.role !== "leader"
+          ? service.submit({ kind: work.kind, body: work.body, requestOptions: { ...work.requestOptions, linearizableTimeoutMs: 0, timeoutMs: 5_000, redirect: false } }, { ...caller, authorization: null })
           : context.local.statements(work, caller);
       if (context.closing.aborted) this.keeper?.end();
       this.keeper = leads ? new LeaseKeeper({ ...context, local: { statements } }, ports) : null;`,

@@ -9,6 +9,7 @@ import type {
   WatchCall,
   WatchedResults,
 } from "../../../src/core/service/mod.ts";
+import { kinds } from "../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../src/core/sql/results/mod.ts";
 import type { FromReader, ToReader } from "../../../src/core/storage/work/mod.ts";
 import { SmallNode } from "../storage/workers/small-node.ts";
@@ -132,7 +133,7 @@ export class WatchedNode implements LiveReads {
     await this.beforeRun();
     if (this.failure !== null) return this.failure;
     this.runs += queries.length;
-    const request = { ...this.node.request({ sql: queries, options }), endpoint: "watch" as const };
+    const request = { ...this.node.request({ sql: queries, options }), kind: kinds.watch };
     this.time.working++;
     const [answer] = await this.node.read(this.#reader, [request]);
     this.time.working--;

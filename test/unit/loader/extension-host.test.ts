@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { compileExtension, ExtensionHost } from "../../../src/core/loader/mod.ts";
 import { SqlDump } from "../../../src/core/sql/dump/mod.ts";
 import { StatementRunner } from "../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../src/core/sql/kinds/mod.ts";
 import { parseBody } from "../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../src/core/sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../../src/core/sql/sqlite/mod.ts";
@@ -97,7 +98,7 @@ describe("a virtual table with shadow tables", async () => {
       const runner = new StatementRunner(copy.writer, fixedPorts().clock);
       const body = parseBody("text", new TextEncoder().encode(sql));
       if (!body.ok) throw new Error(body.error);
-      const loaded = runner.runWrite("load", body.value, plainOptions, "alone", { stopReason: () => null });
+      const loaded = runner.runWrite(kinds.load.text, body.value, plainOptions, "alone", { stopReason: () => null });
       expect(loaded.type).toBe("done");
       expect(rows(copy.writer, "SELECT count(*) FROM k_values")).toEqual([[2]]);
       const query = "SELECT value FROM k";

@@ -1,4 +1,5 @@
 import { done, failed, isBytes, joinBytes, type Outcome, type Reservation } from "../../base/mod.ts";
+import type { HranaFormat } from "../../sql/kinds/mod.ts";
 import {
   decodeBaton,
   encodeBaton,
@@ -9,7 +10,7 @@ import {
   textOf,
   textsLengthMax,
 } from "../../sql/request/mod.ts";
-import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
+import { emptyResult } from "../../sql/results/mod.ts";
 import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
 import { type ClientRequest, type Pause, withTexts } from "./client-message.ts";

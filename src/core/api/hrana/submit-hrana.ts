@@ -1,10 +1,11 @@
 import { andThen, done, failed, isUnchecked, type Outcome, protocolTexts, uncheckedTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
+import type { HranaFormat } from "../../sql/kinds/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import {
   codeOfStatus,
   type Failure,
-  type HranaFormat,
   type IdempotencyKey,
   kindOf,
   type TextReply,
@@ -143,8 +144,9 @@ export async function submitBody(
   { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<ApiResponse> {
+  const kind = kinds[endpoint][format];
   // Every client asks for a ticket when it opens. One that may only read gets none, but must not show up as a failed request.
-  if (endpoint === "query" && idempotencyKey?.key.includes(protocolTexts.ticketSlot))
+  if (kind.isReadOnly && idempotencyKey?.key.includes(protocolTexts.ticketSlot))
     return { status: 200, headers: jsonHeaders, body: new Uint8Array(0) };
   const { query } = parameters.requestOptions;
   // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
@@ -153,7 +155,7 @@ export async function submitBody(
   // The library relies on this node having caught up after a linearizable read.
   const terms = { ...query, options, level, mayUseLeader: false, redirect: false };
   const requestOptions = withKey(terms, idempotencyKey);
-  const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
+  const reply = await service.submit({ kind, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
   const sent = reply.type === "stream" ? { ...reply, body: untilRevoked(reply.body, { config, caller }) } : reply;
   return markReplay(reply, responseOf(sent, format));

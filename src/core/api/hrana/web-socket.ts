@@ -8,7 +8,7 @@ import {
   type WebSocketPeer,
   yieldToEvents,
 } from "../../ports/mod.ts";
-import type { HranaFormat } from "../../sql/results/mod.ts";
+import type { HranaFormat } from "../../sql/kinds/mod.ts";
 import {
   type Api,
   type ApiResponse,

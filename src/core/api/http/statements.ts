@@ -17,12 +17,13 @@ import {
   refusalOf,
   type StatementCall,
 } from "../../service/mod.ts";
+import type { ClientSqlKind, StatementEndpoint } from "../../sql/kinds/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import {
   choiceOf,
   type Failure,
   type IdempotencyKey,
   plainOptions,
-  type StatementEndpoint,
   unavailable,
   withKey,
 } from "../../sql/results/mod.ts";
@@ -63,17 +64,18 @@ export function emptyEnvelope(
 
 /** Reads a request's body and runs its statements. The thread that runs them also parses the body and serializes the results. */
 export function submitBody(
-  endpoint: StatementEndpoint,
+  endpoint: Exclude<StatementEndpoint, "load">,
   format: "json" | "text",
   request: HttpRequest,
   context: RouteContext,
 ): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
+  const kind = kinds[endpoint][format];
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) => {
     if (!body.ok) return invalidBodyResponse(body.error, config);
     if (format === "text" && beginsAsJson(body.value)) return jsonAsText;
-    const respond = (idempotencyKey?: IdempotencyKey) => submit(endpoint, format, body.value, context, idempotencyKey);
-    return endpoint === "query" ? respond() : withIdempotencyKey(request, body.value, context, respond);
+    const respond = (idempotencyKey?: IdempotencyKey) => submit(kind, body.value, context, idempotencyKey);
+    return kind.isReadOnly ? respond() : withIdempotencyKey(request, body.value, context, respond);
   });
 }
 
@@ -96,27 +98,29 @@ const statementCounters = {
   execute: "execute_stmts_rx",
   query: "query_stmts_rx",
   request: "request_stmts_rx",
+  load: null,
 } as const;
 
 /** Runs the statements of a body. */
 export function submit(
-  endpoint: StatementEndpoint,
-  format: "json" | "text",
+  kind: ClientSqlKind<"json" | "text">,
   body: Bytes,
   context: RouteContext,
   idempotencyKey?: IdempotencyKey,
 ): ApiResponse | Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
+  const { endpoint, format } = kind;
   const requestOptions = withKey(parameters.requestOptions[endpoint], idempotencyKey);
   const startedMs = requestOptions.options.timings ? config.clock.monotonicMs() : 0;
   const { baton } = parameters;
   const call: StatementCall =
     baton === null
-      ? { endpoint, format, body, requestOptions }
-      : { endpoint, format: "transaction", body: encodeContinuation({ baton, format, body }), requestOptions };
+      ? { kind, body, requestOptions }
+      : { kind: kinds[endpoint].transaction, body: encodeContinuation({ baton, format, body }), requestOptions };
   return andThen(service.submit(call, caller), (reply) => {
-    if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
-      config.metrics.http[statementCounters[endpoint]] += reply.statements ?? 0;
+    const counter = statementCounters[endpoint];
+    if (counter !== null && (reply.type === "json" || reply.type === "stream"))
+      config.metrics.http[counter] += reply.statements ?? 0;
     if (baton !== null && reply.type === "json" && reply.failure !== null) return transactionError(reply.failure);
     if (idempotencyKey === undefined) return statementResponse(reply, startedMs, context);
     // rqlite's status for these errors is 200, which no proxy or HTTP client retries.
@@ -249,12 +253,12 @@ export async function ownQuery(
 export async function runVerb(
   sql: string,
   baton: string | null,
-  endpoint: StatementEndpoint,
+  endpoint: "execute" | "query",
   { service, parameters, caller, ...context }: RouteContext,
 ): Promise<Outcome<string | null, ApiResponse>> {
   const body: Bytes = encoder.encode(JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] }));
   const requestOptions = { ...parameters.requestOptions[endpoint], redirect: false };
-  const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, requestOptions }, caller);
+  const reply: Reply = await service.submit({ kind: kinds[endpoint].pipeline, body, requestOptions }, caller);
   switch (reply.type) {
     case "json": {
       if (sql === "COMMIT" && reply.failure?.code === "ANSWER_LOST") return done(null);

@@ -11,6 +11,7 @@ import {
   protocolTexts,
 } from "../../base/mod.ts";
 import { gzip, peek, reported } from "../../base/streams/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { choiceOf, isUtf16, kindOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
@@ -176,7 +177,7 @@ async function loadSql(c: ApiContext, sql: Uint8Array<ArrayBuffer>): Promise<Res
   // rqlite sends this JSON as text.
   c.header("Content-Type", contentTypes.text);
   const isChecked = needsCheck(sql);
-  const submitted = withIdempotencyKey(c.req.raw, sql, c.var, (key) => submit("load", "text", sql, c.var, key));
+  const submitted = withIdempotencyKey(c.req.raw, sql, c.var, (key) => submit(kinds.load.text, sql, c.var, key));
   const [response, text] = await withText(await submitted);
   const status = loadStatus(response, text);
   if (status !== response.status) c.set("details", { outcome: "error" });

@@ -1,4 +1,4 @@
-import type { HranaFormat } from "../../sql/results/mod.ts";
+import type { HranaFormat } from "../../sql/kinds/mod.ts";
 import { type SubmitBody, submitHrana, submitProtobuf } from "../hrana/mod.ts";
 import type { ApiHandler } from "../http/mod.ts";
 import type { FastPathRoute } from "./route.ts";

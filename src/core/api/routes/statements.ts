@@ -3,7 +3,8 @@
 import { actionsOn, tokenOf } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Caller, OwnRow } from "../../service/mod.ts";
-import { choiceOf, type StatementEndpoint } from "../../sql/results/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
+import { choiceOf } from "../../sql/results/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
 import { quotedName, quotedText, wholeSchema } from "../../sql/words/mod.ts";
 import {
@@ -45,7 +46,7 @@ export const execute: FastPathRoute = {
 function queryAsJson(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   if (request.method === "POST") return submitBody("query", bodyFormat(request), request, context);
   // Copied, because the service may transfer the bytes to another thread. Without `q`, the statement is empty.
-  return submit("query", "text", context.parameters.q?.slice() ?? new Uint8Array(0), context);
+  return submit(kinds.query.text, context.parameters.q?.slice() ?? new Uint8Array(0), context);
 }
 
 /** `/db/query`: statements that read. */
@@ -104,7 +105,7 @@ const endRoute = (sql: "COMMIT" | "ROLLBACK"): FastPathRoute =>
   ownRoute(async (_request, context) => {
     const { baton } = context.parameters;
     if (baton === null) return textError(400, "the parameter tx is missing");
-    let endpoint: StatementEndpoint & ("execute" | "query") = "execute";
+    let endpoint: "execute" | "query" = "execute";
     let entry = await admit(context, [endpoint]);
     if (!entry.ok && entry.error === "deny") {
       endpoint = "query";

@@ -90,12 +90,11 @@ export class CallBatcher {
 
 /** Returns whether the calls differ only in forward IDs and bodies. Requests with the same query string share one `requestOptions` object. */
 function canShareFrame(one: StatementsCall, other: StatementsCall): boolean {
-  const { endpoint, format, requestOptions, write } = one.args;
+  const { kind, requestOptions, write } = one.args;
   const { args } = other;
   return (
     requestOptions === args.requestOptions &&
-    endpoint === args.endpoint &&
-    format === args.format &&
+    kind === args.kind &&
     one.authorization === other.authorization &&
     write?.sinceIndex === args.write?.sinceIndex &&
     write?.term === args.write?.term &&

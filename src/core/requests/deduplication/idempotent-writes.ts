@@ -2,13 +2,13 @@ import type { LogIndex } from "../../base/mod.ts";
 import { type ForwardAttempt, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import { type Caller, internalOptions, type Reply } from "../../service/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { lostErrors, noSuchDatabase, shortenErrors } from "../../sql/request/mod.ts";
 import {
   answerTooLong,
   errorReply,
   failedReply,
   failureOfBody,
-  isHrana,
   refusal,
   withRaftIndex,
 } from "../../sql/results/mod.ts";
@@ -19,9 +19,9 @@ import {
   gateRefusal,
   type LocalReply,
   leadsIn,
-  type NodeWork,
   notKept,
   type RecentWrite,
+  type SqlRequest,
   StatementTask,
   type UnknownOutcome,
   type WorkOrigin,
@@ -64,7 +64,7 @@ export class IdempotentWrites {
     this.#host = host;
   }
 
-  async run(work: NodeWork & WorkOrigin, forwardId: ForwardAttempt, caller: Caller): Promise<IdempotentResult> {
+  async run(work: SqlRequest & WorkOrigin, forwardId: ForwardAttempt, caller: Caller): Promise<IdempotentResult> {
     const { recent } = this.#host;
     const { id, sinceIndex, isRetry } = forwardId;
     if (gateRefusal(this.#host) !== null && leadsIn(this.#host, forwardId.term)) await awaitGate(this.#host);
@@ -93,14 +93,14 @@ export class IdempotentWrites {
   async #outdated(caller: Caller): Promise<IdempotentResult> {
     const host = this.#host;
     if (!host.recent.covers(host.node.commitIndex)) {
-      const read = { endpoint: "query", format: "text", body: new Uint8Array(0), isBarrier: true } as const;
+      const read = { kind: kinds.query.text, body: new Uint8Array(0), isBarrier: true } as const;
       const work = { ...read, requestOptions: internalOptions("strong") };
       await new Promise((ended) => new StatementTask(host, work, caller, ended).run());
     }
     return { type: "outdated", index: host.node.commitIndex };
   }
 
-  #start(work: NodeWork, forwardId: ForwardAttempt, caller: Caller): Promise<WriteOutcome> {
+  #start(work: SqlRequest, forwardId: ForwardAttempt, caller: Caller): Promise<WriteOutcome> {
     const { id, isRetry } = forwardId;
     const host = this.#host;
     const callers = [caller];
@@ -126,24 +126,23 @@ export class IdempotentWrites {
     return end;
   }
 
-  #replyOf({ index, answer }: RecentWrite, { endpoint, format, requestOptions }: NodeWork): Reply {
-    let lost: Reply = isHrana(format) ? failedReply(notKept) : errorReply(answerTooLong);
-    if (format === "batch") lost = { type: "json", body: lostErrors(), failure: null };
+  #replyOf({ index, answer }: RecentWrite, { kind, requestOptions }: SqlRequest): Reply {
+    let lost: Reply = kind.isHrana ? failedReply(notKept) : errorReply(answerTooLong);
+    if (kind.isBatch) lost = { type: "json", body: lostErrors(), failure: null };
     if (answer.type === "given") return answer.reply ?? lost;
     const { response } = answer;
     if (response === null) return lost;
-    const { kind } = response;
     const bytes = new Uint8Array(response.bytes);
-    if (kind === "text") {
+    if (response.kind === "text") {
       // The log doesn't store the HTTP status, so derive it from the message.
       const message = new TextDecoder().decode(bytes);
       const missing = noSuchDatabase(message.slice(message.lastIndexOf(" ") + 1));
       if (message === missing.message) return missing;
-      return endpoint === "catalog"
+      return kind.type === "catalog"
         ? refusal("CONFLICT", message)
         : { ...refusal("FAILED", message), servedBy: this.#host.servedBy };
     }
-    if (kind === "json-failed") return { type: "json", body: bytes, failure: failureOfBody(bytes) };
+    if (response.kind === "json-failed") return { type: "json", body: bytes, failure: failureOfBody(bytes) };
     const { raftIndex, pretty } = requestOptions.options;
     const body = raftIndex ? withRaftIndex(bytes, pretty, index) : bytes;
     return { type: "json", body, failure: null };
@@ -151,8 +150,8 @@ export class IdempotentWrites {
 }
 
 /** Shortens the reply to a batch for the cache, keeping the errors of its requests. */
-function shortened(reply: Reply, { format }: NodeWork): Reply {
-  const isErrors = format === "batch" && reply.type === "json" && reply.failure === null;
+function shortened(reply: Reply, { kind }: SqlRequest): Reply {
+  const isErrors = kind.isBatch && reply.type === "json" && reply.failure === null;
   return isErrors ? { ...reply, body: shortenErrors(reply.body) } : reply;
 }
 

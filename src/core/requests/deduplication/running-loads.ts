@@ -1,6 +1,7 @@
 import type { Clock } from "../../ports/mod.ts";
+import { hasType } from "../../sql/kinds/mod.ts";
 import { type Naming, namingOf, parseDatabaseCommand } from "../../sql/request/mod.ts";
-import type { NodeWork } from "../local/mod.ts";
+import type { SqlRequest } from "../local/mod.ts";
 
 interface Load {
   /** Undefined if the load replaces all databases. */
@@ -31,9 +32,9 @@ export class RunningLoads {
   }
 
   /** Registers a request if it loads a SQL dump or names a database. Returns the function that ends it, or null for other requests. */
-  track(work: NodeWork): (() => void) | null {
-    if (work.endpoint === "load") return this.begin(work.requestOptions.options.database ?? "");
-    if (work.endpoint !== "catalog") return null;
+  track(work: SqlRequest): (() => void) | null {
+    if (work.kind.isLoad) return this.begin(work.requestOptions.options.database ?? "");
+    if (!hasType(work, "catalog")) return null;
     const command = parseDatabaseCommand(work.body);
     const naming = command.ok ? namingOf(command.value) : null;
     if (naming === null) return null;

@@ -7,7 +7,7 @@ import { isJsonObject, parseJson, type TableRules } from "../../base/mod.ts";
 import { ownCaller } from "../../service/mod.ts";
 import { joinBatch, splitBatch } from "../../sql/request/mod.ts";
 import type { PartOptions } from "../../sql/results/mod.ts";
-import type { LocalOperations, NodeWork } from "../local/mod.ts";
+import type { LocalOperations, SqlRequest } from "../local/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -63,14 +63,14 @@ export function decodeQueued(body: Uint8Array): ForwardedWrites | null {
 }
 
 /** Puts a request, or all writes of a batch, under these rules. */
-export function withRules<Work extends NodeWork>(work: Work, tableRules: TableRules | undefined): Work {
+export function withRules<Work extends SqlRequest>(work: Work, tableRules: TableRules | undefined): Work {
   const { requestOptions } = work;
   if (tableRules === undefined) return work;
   return { ...work, requestOptions: { ...requestOptions, options: { ...requestOptions.options, tableRules } } };
 }
 
 /** On the leader, adds the options that depend on the sender of each write. A string in place of a sender refuses the write with that error. */
-export async function withSenders<Work extends NodeWork>(
+export async function withSenders<Work extends SqlRequest>(
   batch: Work,
   senders: readonly (BatchSender | string)[],
   { standalonePragmas }: Pick<LocalOperations, "standalonePragmas">,

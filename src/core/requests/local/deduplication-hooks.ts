@@ -4,7 +4,7 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { LoggedReply } from "../../storage/log/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import type { NodeWork } from "./request-routing.ts";
+import type { SqlRequest } from "./request-routing.ts";
 
 /** An idempotent write and its cached reply. */
 export interface RecentWrite {
@@ -24,20 +24,20 @@ export interface KnownWrites {
 }
 
 export type EndWork = (reply: LocalReply) => void;
-export type StartWork = (work: NodeWork, ended: EndWork) => void;
+export type StartWork = (work: SqlRequest, ended: EndWork) => void;
 
 /** Every write with a key passes through this gate, and every load registers with it. See `AutomaticKeys`. */
 export interface KeyGate {
   readonly loads: {
     begin(database?: string): () => void;
-    track(work: NodeWork): (() => void) | null;
+    track(work: SqlRequest): (() => void) | null;
   };
   provisionalWrites(database?: string): readonly Promise<void>[];
-  run(work: NodeWork, caller: ConnectionInfo, start: StartWork, ended: EndWork): void;
+  run(work: SqlRequest, caller: ConnectionInfo, start: StartWork, ended: EndWork): void;
 }
 
 /** For a request that a follower begins. If it turns out to write, it must pass `AutomaticKeys`, even if this node leads by then. */
-export const onlyReading = (work: NodeWork): NodeWork => ({
+export const onlyReading = (work: SqlRequest): SqlRequest => ({
   ...work,
   write: { forwardId: null, isAllowed: () => false },
 });

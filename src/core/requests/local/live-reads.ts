@@ -1,4 +1,5 @@
 import { internalOptions, type LiveReads, ownCaller, type WatchedResults } from "../../service/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
 
 /** Runs live queries on this node's reader threads. */
@@ -11,7 +12,7 @@ export const localLiveReads = (local: LocalOperations): LiveReads => ({
     };
     const requestOptions = internalOptions("none", options);
     const reply = await local.statements(
-      { endpoint: "watch", format: "json", body, requestOptions, watched, isShared: queries.length > 1 },
+      { kind: kinds.watch, body, requestOptions, watched, isShared: queries.length > 1 },
       ownCaller,
     );
     return found ?? ("message" in reply ? reply.message : reply.type);

@@ -26,7 +26,7 @@ export {
   unsoundReply,
 } from "./refusal-reply.ts";
 export { awaitGate, gateRefusal, leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
-export type { NodeWork, StatementWork } from "./request-routing.ts";
+export type { SqlRequest, StatementWork } from "./request-routing.ts";
 export {
   forSession,
   hasKey,

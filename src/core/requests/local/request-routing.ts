@@ -1,16 +1,18 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import { type Caller, housekeeper, OwnSql, type Reply, type RequestOptions } from "../../service/mod.ts";
+import type { ValuesKind } from "../../sql/kinds/mod.ts";
+import { hasSql } from "../../sql/kinds/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
-import { isHrana, refusal } from "../../sql/results/mod.ts";
+import { refusal } from "../../sql/results/mod.ts";
 import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 
 export type StatementWork = SqlWork & WorkTerms;
-export type NodeWork = Work & WorkTerms;
+export type SqlRequest = Work & WorkTerms;
 
 /** A write of the embedded library, which needs no JSON if it runs inline. */
-export interface ValuesWork extends WorkOf<"values", DirectWrite>, WorkTerms {
+export interface ValuesWork extends WorkOf<ValuesKind, DirectWrite>, WorkTerms {
   /** Returns the same write as a request, for the engine thread. */
   encode(write: DirectWrite): SqlWork;
   /** Receives the result of an inline write, instead of a reply. */
@@ -41,26 +43,23 @@ interface WorkTerms {
 }
 
 /** Returns the request summary. Skips parsing when the SQL cannot affect routing. */
-export function summaryOfWork(work: NodeWork): RequestSummary {
-  const { endpoint, format, body } = work;
-  const matters = endpoint === "request" || endpoint === "execute" || (format !== "json" && format !== "text");
-  return matters && format !== null ? summaryOf(format, body) : plainWrite;
+export function summaryOfWork(work: SqlRequest): RequestSummary {
+  if (!hasSql(work)) return plainWrite;
+  const { kind, body } = work;
+  const matters = kind.isHrana || kind.isContinuation || !(kind.isReadOnly || kind.isLoad);
+  return matters ? summaryOf(kind.format, body) : plainWrite;
 }
 
-/** Returns whether a request belongs to a Hrana stream, which may outlive it. */
-export const isOfStream = ({ format }: Pick<NodeWork, "format">): boolean =>
-  format === "pipeline" || format === "cursor";
-
 /** Marks a stream request to run in a session on the leader. Such a request is never retried, so it may commit. */
-export const forSession = <Call extends NodeWork>(work: Call): Call => ({
+export const forSession = <Call extends SqlRequest>(work: Call): Call => ({
   ...work,
   requestOptions: { ...work.requestOptions, isForSession: true },
 });
 
-const isForSession = (work: NodeWork): boolean => isOfStream(work) && work.requestOptions.isForSession === true;
+const isForSession = (work: SqlRequest): boolean => work.kind.isOfStream && work.requestOptions.isForSession === true;
 
 /** Returns whether a request uses or creates state that only the leader holds: an open transaction or temporary objects. */
-export const needsSession = (work: NodeWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
+export const needsSession = (work: SqlRequest, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
 /** Returns false if all keywords of a request were read, and none of them commits more than statistics. */
@@ -68,7 +67,7 @@ export const mayCommit = ({ commits, isPartial }: RequestSummary): boolean =>
   commits === "implicitly" || commits === "explicitly" || isPartial;
 
 /** Returns whether a session request may be retried after an unknown outcome. The next leader recognizes a retry by its baton. */
-export function isRetryable(work: NodeWork, summary: RequestSummary): boolean {
+export function isRetryable(work: SqlRequest, summary: RequestSummary): boolean {
   if (summary.baton !== null) return true;
   if (mayCommit(summary) || isForSession(work)) return false;
   // A request that may be retried can't store statistics before its BEGIN. One with a key must give them up, because it would be refused.
@@ -76,7 +75,7 @@ export function isRetryable(work: NodeWork, summary: RequestSummary): boolean {
 }
 
 /** Returns whether a stream's first request may be retried, by the node that has forwarded it, or by a client that relies on its key. */
-export const mayArriveAgain = (work: NodeWork, { commits }: RequestSummary): boolean =>
+export const mayArriveAgain = (work: SqlRequest, { commits }: RequestSummary): boolean =>
   (work.isForwarded === true || hasKey(work)) && !isForSession(work) && commits !== "explicitly";
 
 /** The leader refuses a forwarded write that hasn't started at its timeout. The follower waits up to this much longer for that refusal. */
@@ -89,14 +88,14 @@ export const refusalMsOf = (timeoutMs: number): number => Math.min(refusalMsMax,
 export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failure?.needsSession === true;
 
 /** Returns whether a request may write, and has its client's idempotency key. */
-export const hasKey = ({ endpoint, requestOptions }: NodeWork): boolean =>
-  requestOptions.options.idempotencyKey !== undefined && endpoint !== "query";
+export const hasKey = ({ kind, requestOptions }: SqlRequest): boolean =>
+  requestOptions.options.idempotencyKey !== undefined && !kind.isReadOnly;
 
 /** Returns whether a forwarding node sends a request again, `forSession`, after a reply that says `mustMove`. */
-export const mayMove = (work: NodeWork): boolean => isOfStream(work) && !hasKey(work);
+export const mayMove = (work: SqlRequest): boolean => work.kind.isOfStream && !hasKey(work);
 
 /** Marks a request for the leader if it `mayMove`. */
-export const movable = <Call extends NodeWork>(work: Call): Call =>
+export const movable = <Call extends SqlRequest>(work: Call): Call =>
   mayMove(work) ? { ...work, requestOptions: { ...work.requestOptions, mayMove: true } } : work;
 
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
@@ -106,20 +105,19 @@ export const keyInSession = refusal(
 );
 
 /** Returns whether the request goes through the log. A `/db/request` at level `strong` always does. */
-export function isWrite(work: NodeWork, summary: RequestSummary): boolean {
-  const { endpoint, format, requestOptions } = work;
-  if (format === null || needsSession(work, summary)) return true;
-  if (endpoint !== "request") return endpoint === "execute" || endpoint === "load";
-  return summary.writes || (requestOptions.level === "strong" && !isHrana(format));
+export function isWrite(work: SqlRequest, summary: RequestSummary): boolean {
+  const { kind, requestOptions } = work;
+  if (kind.isWrite || needsSession(work, summary)) return true;
+  if (kind.isReadOnly) return false;
+  return summary.writes || (requestOptions.level === "strong" && !kind.isHrana);
 }
 
 /** Returns whether a request is read-only according to its keywords, and has no PRAGMA that the node might have to warn about. */
-export const isPlainRead = (work: NodeWork, summary: RequestSummary): boolean =>
-  (work.endpoint === "query" || work.endpoint === "request") && summary.pragmas.length === 0 && !isWrite(work, summary);
+export const isPlainRead = (work: SqlRequest, summary: RequestSummary): boolean =>
+  work.kind.type === "statements" && summary.pragmas.length === 0 && !isWrite(work, summary);
 
 /** Returns whether a request belongs to an open transaction, or to a stream with temporary objects. */
-export const isTransactional = ({ format, body }: Pick<SqlWork, "format" | "body">): boolean =>
-  summaryOf(format, body).baton !== null;
+export const isTransactional = ({ kind, body }: SqlWork): boolean => summaryOf(kind.format, body).baton !== null;
 
 /** Treats a half-closed connection as closed, because that client can't send its transaction's next request. */
 export const impatient = (client: ConnectionInfo & Partial<Caller>): Caller => ({
@@ -131,7 +129,7 @@ export const impatient = (client: ConnectionInfo & Partial<Caller>): Caller => (
 
 /** Returns a client for internal SQL that is never forwarded. What only a leader can run fails with `no-leader` on a follower. */
 export function localSql(
-  local: { statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply> },
+  local: { statements(work: SqlRequest, caller: Caller): LocalReply | Promise<LocalReply> },
   caller = housekeeper,
 ): OwnSql {
   return new OwnSql({ submit: async (call) => withoutLeader(await local.statements(call, caller)) }, caller);

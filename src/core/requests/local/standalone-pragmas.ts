@@ -5,7 +5,6 @@ import type { RequestSummary } from "../../sql/request/mod.ts";
 import {
   type DatabaseChoice,
   type EarlierForeignKeys,
-  isHrana,
   type StatementOptions,
   unavailable,
 } from "../../sql/results/mod.ts";
@@ -13,7 +12,7 @@ import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { ForeignKeysOff } from "../../storage/log/mod.ts";
 import { sizeOf } from "../../storage/work/mod.ts";
 import type { RequestContext } from "./request-context.ts";
-import type { NodeWork } from "./request-routing.ts";
+import type { SqlRequest } from "./request-routing.ts";
 import { summaryOfWork } from "./request-routing.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
@@ -64,34 +63,29 @@ export interface ForeignKeySetting {
 }
 
 /** The request to run, or the reply if it must not run. */
-type Followed = NodeWork | Promise<NodeWork | Refusal>;
+type Followed = SqlRequest | Promise<SqlRequest | Refusal>;
 
 const notKept = unavailable("PRAGMA foreign_keys could not be stored in the cluster's log: send it again");
 
-const withOptions = (work: NodeWork, added: Partial<StatementOptions>): NodeWork => ({
+const withOptions = (work: SqlRequest, added: Partial<StatementOptions>): SqlRequest => ({
   ...work,
   requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, ...added } },
 });
 
 /** Whether a request has rqlite's rules for foreign keys. `/db/transaction` sends its BEGIN in libSQL's format, as an `execute`. */
-const followsSetting = ({ endpoint, format, requestOptions }: NodeWork): boolean =>
-  format !== null && (endpoint === "execute" || !isHrana(format)) && requestOptions.options.isStrict !== true;
+const followsSetting = ({ kind, requestOptions }: SqlRequest): boolean =>
+  kind.format !== null && (kind.isWrite || !kind.isHrana) && requestOptions.options.isStrict !== true;
 
 /** The PRAGMA at the top of a dump or a script is not standalone, and a token with table rules must not change what other users' statements do. */
-const changesSetting = (work: NodeWork, { isOnlyPragmas }: RequestSummary): boolean =>
-  isOnlyPragmas &&
-  followsSetting(work) &&
-  !isHrana(work.format) &&
-  work.requestOptions.options.tableRules === undefined;
+const changesSetting = (work: SqlRequest, { isOnlyPragmas }: RequestSummary): boolean =>
+  isOnlyPragmas && followsSetting(work) && !work.kind.isHrana && work.requestOptions.options.tableRules === undefined;
 
 /**
  * Whether a follower must forward a request that it could answer, because only the leader keeps a standalone `PRAGMA foreign_keys`.
  * A libSQL client that reads the local copy stays with it, so that it can connect while its node is offline.
  */
-export const concernsLeader = ({ endpoint, format, requestOptions }: NodeWork, summary: RequestSummary): boolean =>
-  summary.loneForeignKeys !== null &&
-  endpoint !== "query" &&
-  (!isHrana(format) || requestOptions.level === "linearizable");
+export const concernsLeader = ({ kind, requestOptions }: SqlRequest, summary: RequestSummary): boolean =>
+  summary.loneForeignKeys !== null && !kind.isReadOnly && (!kind.isHrana || requestOptions.level === "linearizable");
 
 /** Returns the FNV-1a hash of a name, which is short enough for the cluster's settings. */
 function shortHash(name = ""): string {
@@ -163,7 +157,7 @@ export class StandalonePragmas {
   }
 
   /** Logs the PRAGMAs of a request that have no effect. */
-  warn(work: NodeWork, summary: RequestSummary): void {
+  warn(work: SqlRequest, summary: RequestSummary): void {
     for (const { name } of summary.pragmas) {
       if (name === "foreign_keys" && changesSetting(work, summary)) continue;
       const reason = this.#logged.has(name) ? null : reasonOf(name, summary.isOnlyPragmas);
@@ -174,22 +168,22 @@ export class StandalonePragmas {
   }
 
   /** Adds the options that earlier PRAGMAs and the cluster's `-fk` give a request. `known` is absent for forwarded requests. */
-  follow(work: NodeWork, caller: Caller, known?: RequestSummary): Followed {
+  follow(work: SqlRequest, caller: Caller, known?: RequestSummary): Followed {
     const settling = followsSetting(work) ? this.#foreignKeys().settling : null;
     if (settling === null) return this.#track(this.withSetting(work), caller, known);
     return settling.then(() => this.#track(this.withSetting(work), caller, known));
   }
 
   /** The part of `follow` that a read needs. */
-  withSetting(work: NodeWork): NodeWork {
+  withSetting(work: SqlRequest): SqlRequest {
     if (!followsSetting(work)) return work;
     const hasForeignKeys = this.#foreignKeys().overrideFor(work.requestOptions.options.database);
     return hasForeignKeys === undefined ? work : withOptions(work, { hasForeignKeys });
   }
 
-  #track(work: NodeWork, caller: Caller, known?: RequestSummary): Followed {
+  #track(work: SqlRequest, caller: Caller, known?: RequestSummary): Followed {
     const { cluster } = this.#host;
-    if (cluster.role !== "leader" || work.endpoint === "query") return work;
+    if (cluster.role !== "leader" || (work.kind.type === "statements" && work.kind.isReadOnly)) return work;
     // A token with table rules can't drop a table, and must not disturb the migration of a user who can.
     if (work.requestOptions.options.tableRules !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();
@@ -210,7 +204,7 @@ export class StandalonePragmas {
     return earlierForeignKeys === null ? work : withOptions(work, { earlierForeignKeys });
   }
 
-  async #keep(work: NodeWork, summary: RequestSummary): Promise<NodeWork | Refusal> {
+  async #keep(work: SqlRequest, summary: RequestSummary): Promise<SqlRequest | Refusal> {
     if (!changesSetting(work, summary)) return work;
     const isKept = await this.#foreignKeys().keepPragma(work.requestOptions.options, summary.loneForeignKeys === "on");
     // After a lost leadership, the request itself finds the next leader.

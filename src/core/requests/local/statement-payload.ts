@@ -1,12 +1,14 @@
 import { assert, freeBytes, garbage, hugeBodyBytes, isBytes } from "../../base/mod.ts";
+import type { BodyFormat } from "../../sql/kinds/mod.ts";
+import { hasType } from "../../sql/kinds/mod.ts";
 import { bodyHead } from "../../sql/request/mod.ts";
 import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import type { WorkOrigin } from "./request-context.ts";
-import { mustMove, type NodeWork, type ValuesWork } from "./request-routing.ts";
+import { mustMove, type SqlRequest, type ValuesWork } from "./request-routing.ts";
 import type { Task } from "./task.ts";
 
-export type TaskCall = (NodeWork | ValuesWork) & WorkOrigin;
+export type TaskCall = (SqlRequest | ValuesWork) & WorkOrigin;
 
 /** A forwarded write with at most this timeout is never restarted for being slow. */
 const urgentMsMax = 5_000;
@@ -31,16 +33,15 @@ export class StatementPayload {
   request({ id, cancelToken, namedDatabase }: Task, wasAside: boolean): WorkRequest {
     if (this.#request !== null) return this.#request;
     const call = this.#call;
-    const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
-    if (isBytes(body) && body.length >= longBodyBytes) this.#head ??= bodyHead(format, body);
+    const { kind, body } = hasType(call, "values") ? call.encode(call.body) : call;
+    if (isBytes(body) && body.length >= longBodyBytes) this.#head ??= bodyHead(kind, body);
     const { options: asked, timeoutMs = Number.POSITIVE_INFINITY } = call.requestOptions;
     const isUrgent = wasAside || (call.isForwarded && timeoutMs <= urgentMsMax);
     const keepsWriter = call.isForwarded && call.followerWait === undefined && namedDatabase !== undefined;
     const options = isUrgent ? { ...asked, isUrgent } : keepsWriter ? { ...asked, keepsWriter } : asked;
     this.#request = {
       id,
-      endpoint,
-      format,
+      kind,
       body,
       options,
       cancelToken,
@@ -50,11 +51,11 @@ export class StatementPayload {
   }
 
   /** The body, or at least its beginning. */
-  get source(): { readonly format: WorkRequest["format"]; readonly head: Uint8Array } {
+  get source(): { readonly format: BodyFormat | null; readonly head: Uint8Array } {
     const call = this.#call;
-    const { format, body } = this.#request ?? (call.endpoint === "values" ? call.encode(call.body) : call);
+    const { kind, body } = this.#request ?? (hasType(call, "values") ? call.encode(call.body) : call);
     assert(isBytes(body), "only a commit has pages for a body");
-    return { format, head: this.#head ?? body };
+    return { format: kind.format, head: this.#head ?? body };
   }
 
   /** Called when the engine thread has transferred a large body back. */
@@ -66,7 +67,7 @@ export class StatementPayload {
 
   /** Prepares for another attempt of the same task. */
   reset(): void {
-    if (this.#returnedBody !== null && this.#call.endpoint !== "values") this.#call.body = this.#returnedBody;
+    if (this.#returnedBody !== null && !hasType(this.#call, "values")) this.#call.body = this.#returnedBody;
     this.#returnedBody = null;
     this.#request = null;
   }

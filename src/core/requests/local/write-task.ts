@@ -14,6 +14,7 @@
 import { isBytes, protocolTexts, type Term } from "../../base/mod.ts";
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { ActivityState } from "../../service/mod.ts";
+import { hasSql, hasType } from "../../sql/kinds/mod.ts";
 import { writtenDatabases } from "../../sql/request/mod.ts";
 import {
   isStopped,
@@ -165,16 +166,18 @@ export class WriteTask {
 
   /** Queues the write for its share of the writer, then for the lock, and then passes it to the node. */
   submit(): void {
-    const { endpoint, body, requestOptions } = this.#call;
+    const call = this.#call;
+    const isCommit = call.kind.type === "commit";
     const database = this.#owner.namedDatabase;
     const { writerShares, longWrites } = this.#host;
-    if (endpoint === "commit" || database === undefined) {
+    if (isCommit || database === undefined) {
       writerShares.note(database);
       // The COMMIT of an open transaction already holds the lock.
-      if (endpoint === "commit") this.#dispatch();
-      else if (endpoint !== "catalog") this.#lock();
-      else this.#share = longWrites.orderCommand(body, () => this.#lock(), requestOptions.timeoutMs) ?? null;
-      if (endpoint === "catalog" && this.#share?.isWaiting) this.#call.followerWait?.extend();
+      if (isCommit) this.#dispatch();
+      else if (hasType(call, "catalog")) {
+        this.#share = longWrites.orderCommand(call.body, () => this.#lock(), call.requestOptions.timeoutMs) ?? null;
+        if (this.#share?.isWaiting) call.followerWait?.extend();
+      } else this.#lock();
     } else {
       const share = writerShares.enter(database, (begun) => {
         this.#share = begun;
@@ -202,11 +205,12 @@ export class WriteTask {
   get #beginsAside(): boolean {
     const { longWrites, pool } = this.#host;
     if (longWrites.sizes.yieldAfterMs > 0 || this.wasAside || this.#owner.namedDatabase === undefined) return false;
-    return this.#call.format !== null && this.#call.format !== "batch" && pool.longWritesMax > 0;
+    return hasSql(this.#call) && !this.#call.kind.isBatch && pool.longWritesMax > 0;
   }
 
   #dispatch(): void {
-    const { endpoint, body, write, requestOptions } = this.#call;
+    const call = this.#call;
+    const { write, requestOptions } = call;
     if (write?.isAllowed() === false) {
       this.#owner.finish({ type: "not-leader", isRead: false }, null);
       return;
@@ -216,8 +220,8 @@ export class WriteTask {
     if (this.#beginsAside) return void this.#owner.move("aside");
     const nowMs = this.#host.nowMs();
     if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
-    const bodyBytes = endpoint === "values" ? body.bytes : sizeOf(body);
-    const isDirect = endpoint === "values";
+    const isDirect = hasType(call, "values");
+    const bodyBytes = isDirect ? call.body.bytes : sizeOf(call.body);
     const isSlow = this.#history !== "ordinary";
     const { id, isCommit } = this.#owner;
     this.#host.dispatch({ type: "write", request: id, bodyBytes, isDirect, isSlow, isCommit, nowMs });

@@ -2,6 +2,7 @@ import { protocolTexts } from "../../base/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
 import { internalOptions, type Reply, type StatementCall } from "../../service/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { type BatchErrors, decodeErrors, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { BatchSender, LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
@@ -120,5 +121,5 @@ function callOf(batch: Batch, positions: readonly number[] | undefined): Stateme
   const kept = positions && bodiesOf(batch).map((one, position) => (left.has(position) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
   const requestOptions = internalOptions("weak", { ...plainOptions, ...choiceOf(batch), transaction }, attemptsMsMax);
-  return { endpoint: "execute", format: "batch", body, requestOptions };
+  return { kind: kinds.execute.batch, body, requestOptions };
 }

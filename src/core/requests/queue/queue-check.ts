@@ -1,4 +1,5 @@
 import { type Caller, internalOptions, type QueueReply } from "../../service/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { errorReply, plainFailure } from "../../sql/results/mod.ts";
 import { canceled, type LocalOperations } from "../local/mod.ts";
@@ -32,10 +33,7 @@ async function checkLong(
   local: LocalOperations,
   caller: Caller,
 ): Promise<number | QueueReply> {
-  const reply = await local.statements(
-    { endpoint: "check", format: "json", body, requestOptions: internalOptions("none") },
-    caller,
-  );
+  const reply = await local.statements({ kind: kinds.check, body, requestOptions: internalOptions("none") }, caller);
   if (reply.type === "json") return reply.failure !== null ? disallowed : (reply.statements ?? 0);
   return reply.type === "stream" || reply.type === "not-leader" ? canceled : reply;
 }

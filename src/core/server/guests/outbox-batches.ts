@@ -4,6 +4,7 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { CallArguments, OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
 import type { Compression } from "../../ports/mod.ts";
 import { internalOptions } from "../../service/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { outboxLimits, splitBatch } from "../../sql/request/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { Guest } from "./guest.ts";
@@ -42,8 +43,7 @@ export function outboxStatements(
   };
   const options = { ...plainOptions, ...choice, transaction: true, isStrict: format === "json", outbox };
   return {
-    endpoint: "execute",
-    format: "batch",
+    kind: kinds.execute.batch,
     requestOptions: internalOptions("weak", options, startMsMax),
     write: null,
   };

@@ -75,8 +75,8 @@ interface Relayed {
 }
 
 /** A call of `Service.submit`. `requestOptions` is null if unchanged since the last call with this `slot`. */
-type Submission = Pick<ServiceCall, "endpoint" | "format" | "body"> &
-  RequestOrigin & { readonly slot: number; readonly requestOptions: RequestOptions | null };
+type Submission = Pick<ServiceCall, "body"> &
+  RequestOrigin & { readonly kindCode: number; readonly slot: number; readonly requestOptions: RequestOptions | null };
 
 interface GuestBytes {
   readonly id: number;

@@ -4,6 +4,7 @@ import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { isPlainRead, summaryOfWork } from "../../requests/local/mod.ts";
 import type { Caller, Reply, RequestOptions, Service, ServiceCall } from "../../service/mod.ts";
+import { hasSql } from "../../sql/kinds/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
 import { type LinkToMain, readsCell, type ServingData, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
@@ -27,7 +28,7 @@ export function remoteService(
 ): Service {
   const slots = new Map<RequestOptions, number>();
 
-  function submitOnMain({ endpoint, format, body, requestOptions }: ServiceCall, caller: Caller): Promise<Reply> {
+  function submitOnMain({ kind, body, requestOptions }: ServiceCall, caller: Caller): Promise<Reply> {
     const known = slots.get(requestOptions);
     if (known === undefined && slots.size === optionsMax) slots.clear();
     const slot = known ?? slots.size;
@@ -36,7 +37,7 @@ export function remoteService(
     const sent = known === undefined ? requestOptions : null;
     return link.call(
       "submit",
-      { endpoint, format, body, slot, requestOptions: sent, authorization, remoteAddress },
+      { kindCode: kind.code, body, slot, requestOptions: sent, authorization, remoteAddress },
       caller,
     );
   }
@@ -44,7 +45,7 @@ export function remoteService(
   const own: Pick<Service, "submit"> & typeof local = {
     ...local,
     submit(call, caller) {
-      if (call.format === null || call.endpoint === "execute" || !isPlainRead(call, summaryOfWork(call)))
+      if (!hasSql(call) || call.kind.isWrite || !isPlainRead(call, summaryOfWork(call)))
         return submitOnMain(call, caller);
       const answer = new Deferred<Reply | Promise<Reply>>();
       reads.add(call, (reply) => answer.resolve(reply ?? submitOnMain(call, caller)));

@@ -5,6 +5,7 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import { addChanges } from "../../metrics/mod.ts";
 import type { AcceptGuest, HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
 import type { Caller, ReadLevel, RequestOptions, Service, ServiceCall } from "../../service/mod.ts";
+import { kindOfCode } from "../../sql/kinds/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import type { MemoryShare } from "../../storage/work/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
@@ -112,10 +113,11 @@ export class ServingThread {
     return {
       ...guests,
       submit: (call, client) => {
-        const { endpoint, format, body, slot } = call;
+        const { body, slot } = call;
+        const kind = kindOfCode(call.kindCode);
         if (call.requestOptions !== null) this.#requestOptions[slot] = call.requestOptions;
         const requestOptions = present(this.#requestOptions[slot], "terms are sent with their first call");
-        return service.submit({ endpoint, format, body, requestOptions } as ServiceCall, callerOf(call, client));
+        return service.submit({ kind, body, requestOptions } as ServiceCall, callerOf(call, client));
       },
       serve: ({ method, origin, ...call }, client) =>
         Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),

@@ -96,8 +96,8 @@ export class ThreadReads {
 
   /** Runs a read-only request. `answered` gets null if the main thread has to run it instead. */
   add(call: StatementCall, answered: ArrivedRead["answered"]): void {
-    const { format, body, requestOptions } = call;
-    if (requestOptions.freshnessMs !== 0 || !mayBeShortRead({ format, body, options: requestOptions.options })) {
+    const { kind, body, requestOptions } = call;
+    if (requestOptions.freshnessMs !== 0 || !mayBeShortRead({ kind, body, options: requestOptions.options })) {
       answered(null);
       return;
     }
@@ -122,7 +122,7 @@ export class ThreadReads {
   }
 
   #take(read: ArrivedRead): void {
-    const { endpoint, format, body, requestOptions } = read.call;
+    const { kind, body, requestOptions } = read.call;
     const view = this.#view;
     const store = this.#store;
     const isRecent = view !== null && read.sinceMs - view.askedMs < viewMsMax;
@@ -138,7 +138,7 @@ export class ThreadReads {
       reaches(view.version, read.version) &&
       reaches(this.#ringAt, read.ringAt)
     ) {
-      store.reads.add({ endpoint, format, body, options: requestOptions.options }, read.answered);
+      store.reads.add({ kind, body, options: requestOptions.options }, read.answered);
     } else if (this.#waiting.length === waitingMax) read.answered(null);
     else {
       this.#waiting.push(read);

@@ -2,8 +2,11 @@
  * Handles a COMMIT or ROLLBACK whose session no longer exists, but whose transaction is known to have ended in just that way, and the BEGIN
  * of the next one. The drivers for Python and Rust replace their baton only after a success, so an error would leave their connection unusable.
  */
+
+import type { SqlKind } from "../kinds/mod.ts";
+import { isStreamFormat } from "../kinds/mod.ts";
 import { encodeBaton, type HranaRequest, newStream, parseHrana, settingsIn, textOf } from "../request/mod.ts";
-import { type BodyFormat, emptyResult, type JsonReply } from "../results/mod.ts";
+import { emptyResult, type JsonReply } from "../results/mod.ts";
 import { readTransactionVerb, type TransactionVerb, WordReader } from "../words/mod.ts";
 
 type Ending = "commit" | "rollback";
@@ -19,14 +22,17 @@ const cursorEntries = [
 ];
 
 interface StreamRequest {
-  readonly format: BodyFormat;
+  readonly kind: SqlKind;
   readonly body: Uint8Array;
 }
 
 /** Returns the body for a new stream with the same settings if the request starts with a BEGIN, or else null. */
-export function bodyAfterRollback(baton: string, { format, body }: StreamRequest): Uint8Array<ArrayBuffer> | null {
+export function bodyAfterRollback(
+  baton: string,
+  { kind: { format }, body }: StreamRequest,
+): Uint8Array<ArrayBuffer> | null {
   const settings = settingsIn(baton);
-  if ((format !== "pipeline" && format !== "cursor") || body.length > parsedBytesMax || settings === null) return null;
+  if (!isStreamFormat(format) || body.length > parsedBytesMax || settings === null) return null;
   const parsed = parseHrana(format, body, newStream);
   const [first] = parsed.ok ? parsed.value.statements : [];
   if (first === undefined || readTransactionVerb(first.sql)?.type !== "begin") return null;
@@ -37,8 +43,12 @@ export function bodyAfterRollback(baton: string, { format, body }: StreamRequest
 }
 
 /** Returns the reply to a request that asks for nothing but the transaction's `ending`, or null if the request has to be refused. */
-export function replyAfterEnd(ending: Ending, baton: string, { format, body }: StreamRequest): JsonReply | null {
-  if (format !== "pipeline" && format !== "cursor") return null;
+export function replyAfterEnd(
+  ending: Ending,
+  baton: string,
+  { kind: { format }, body }: StreamRequest,
+): JsonReply | null {
+  if (!isStreamFormat(format)) return null;
   if (ending === "rollback" && body.length > parsedBytesMax) return null;
   const parsed = parseHrana(format, body, newStream);
   if (!parsed.ok) return null;

@@ -1,4 +1,6 @@
 import { assert, decodeContinuation, present } from "../../base/mod.ts";
+import type { SqlKind } from "../kinds/mod.ts";
+import { isStreamFormat } from "../kinds/mod.ts";
 import {
   disallowedPragma,
   type HranaBody,
@@ -9,7 +11,7 @@ import {
   parseHrana,
   stateOf,
 } from "../request/mod.ts";
-import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
+import type { JsonReply, RunLimit, StatementOptions } from "../results/mod.ts";
 import { type Failure, failedReply } from "../results/mod.ts";
 import { streamCounters } from "../sqlite/mod.ts";
 import { readTransactionVerb } from "../words/mod.ts";
@@ -25,10 +27,9 @@ import { encodeRecord, type SpilledRecord, type TransactionRecord } from "./tran
 
 /** A request that opens or continues a session. */
 export interface SessionRequest extends SessionOptions {
-  readonly endpoint: StatementEndpoint;
-  readonly format: BodyFormat;
+  readonly kind: SqlKind;
   readonly body: Uint8Array<ArrayBuffer>;
-  /** Used by the format `transaction`. */
+  /** Used by a continuation. */
   readonly options: StatementOptions;
   /** Set for the first request after the session has left the main thread. */
   readonly moved?: MovedSession;
@@ -168,17 +169,17 @@ export class HranaSession<Pages> {
 
   /** Replays the next part of a moved session's record, ahead of its request. Returns false if that fails. */
   adopt(request: SessionRequest, hasLock: boolean, part: TransactionRecord): boolean {
-    this.#scope.beginRequest(request, request.endpoint !== "query", hasLock);
+    this.#scope.beginRequest(request, !request.kind.isReadOnly, hasLock);
     return this.#scope.adopt(part);
   }
 
   /** Starts a request. `hasLock` is true if the session holds the write lock. */
   begin(request: SessionRequest, hasLock: boolean, limit: RunLimit): SessionStep<Pages> {
-    const { endpoint, format, body, options, moved } = request;
+    const { kind, body, options, moved } = request;
     const scope = this.#scope;
-    scope.beginRequest(request, endpoint !== "query", hasLock);
+    scope.beginRequest(request, !kind.isReadOnly, hasLock);
     if (moved?.stream) [this.#stream, this.#texts] = [moved.stream, moved.stream.texts];
-    if (format === "transaction") {
+    if (kind.isContinuation) {
       const continuation = decodeContinuation(body);
       if (continuation === null)
         return {
@@ -190,9 +191,14 @@ export class HranaSession<Pages> {
       if (parsed.value.disallowedPragma) return { type: "refused", message: disallowedPragma };
       this.#mayRest = false;
       scope.connection.hasStrictNames = hasStrictNames(parsed.value, options);
-      this.#steps = new RqliteScript(scope, endpoint, options).run(parsed.value, limit);
+      this.#steps = new RqliteScript(scope, kind, options).run(parsed.value, limit);
     } else {
-      const parsed = parseHrana(format === "cursor" ? "cursor" : "pipeline", body, this.#stream, this.#memory);
+      const parsed = parseHrana(
+        isStreamFormat(kind.format) ? kind.format : "pipeline",
+        body,
+        this.#stream,
+        this.#memory,
+      );
       if (!parsed.ok)
         return { type: "done", reply: failedReply({ code: "INVALID_REQUEST", message: parsed.error }), isOpen: false };
       const { stream, texts, isClosed, statements } = parsed.value;

@@ -1,6 +1,8 @@
 import { assert, type RequestId } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, beginsAsDump, DumpLoad, keepLeases, leasesIn, MigrationHistory } from "../dump/mod.ts";
+import type { RequestKind, SqlKind } from "../kinds/mod.ts";
+import { kinds } from "../kinds/mod.ts";
 import { foreignKeysFor, type ParsedBody } from "../request/mod.ts";
 import {
   changedError,
@@ -18,7 +20,6 @@ import {
   type ReadStep,
   type RunLimit,
   type RunTally,
-  type StatementEndpoint,
   type StatementOptions,
   type TransactionScope,
   withLoadWarning,
@@ -93,31 +94,34 @@ export class StatementRunner {
   }
 
   /**
-   * Runs a request on the writer's connection. The endpoint `query` is for reads that pass through the log. After a request that
+   * Runs a request on the writer's connection. A read-only kind is for reads that pass through the log. After a request that
    * ran alone, the connection's state is the same as before, except for its counters.
    */
   runWrite(
-    endpoint: StatementEndpoint,
+    requestKind: RequestKind,
     body: ParsedBody,
     options: StatementOptions,
     kind: TransactionScope,
     limit: RunLimit,
   ): GroupRunResult {
     const context = this.#context;
-    const isQuery = endpoint === "query" && body.hrana === undefined;
+    const isQuery = requestKind.isReadOnly && body.hrana === undefined;
     const scope = kind === "group" ? new GroupScope(context, kind, !isQuery) : new Scope(context, kind, !isQuery);
     this.#last = scope;
     scope.statementsInTime = body.statementsInTime ?? Number.POSITIVE_INFINITY;
     // A load runs some of its statements without the authorizer.
-    if (endpoint === "load" && options.tableRules !== undefined)
+    if (requestKind.isLoad && options.tableRules !== undefined)
       return { type: "done", result: failedReply(mayNotLoad) };
-    if (kind === "group" && !mayShare(endpoint, body)) return move("alone");
+    if (kind === "group" && !mayShare(requestKind, body)) return move("alone");
     if (kind === "alone") context.connection.resetState();
     // This makes SQLite reject the same statements as on a read-only connection.
     if (isQuery) context.connection.mustRun("PRAGMA query_only=1");
     const run = (): GroupRunResult =>
-      endpoint === "load" ? load(scope, body, options, limit) : new Run(scope, endpoint, body, options, limit).write();
-    const outcome = kind === "alone" && isDump(endpoint, body) ? withHistory(scope, endpoint, body, limit, run) : run();
+      requestKind.isLoad
+        ? load(scope, body, options, limit)
+        : new Run(scope, requestKind, body, options, limit).write();
+    const outcome =
+      kind === "alone" && isDump(requestKind, body) ? withHistory(scope, requestKind, body, limit, run) : run();
     if (isQuery) context.connection.mustRun("PRAGMA query_only=0");
     return outcome;
   }
@@ -161,7 +165,7 @@ export class StatementRunner {
 
   /** Starts a read. A `request` that contains a write is redirected to the writer before anything has run. */
   startRead(
-    endpoint: "query" | "request",
+    requestKind: SqlKind,
     body: ParsedBody,
     options: StatementOptions,
     limit: RunLimit,
@@ -173,12 +177,7 @@ export class StatementRunner {
     connection.hasStrictNames = hasStrictNames(body, options);
     context.setLimit(limit);
     // Preparing can be slow too. A request that times out meanwhile fails here instead of occupying the writer.
-    if (
-      endpoint === "request" &&
-      !body.disallowedPragma &&
-      !onlyReads(connection, body) &&
-      limit.stopReason() === null
-    ) {
+    if (requestKind.isMixed && !body.disallowedPragma && !onlyReads(connection, body) && limit.stopReason() === null) {
       context.setLimit(null);
       connection.setTableRules(undefined);
       connection.hasStrictNames = false;
@@ -189,7 +188,7 @@ export class StatementRunner {
     connection.settings.reset();
     const scope =
       body.hrana === undefined ? new Scope(context, "read", false) : new SnapshotScope(context, "read", false);
-    return new Run(scope, "query", body, options, limit);
+    return new Run(scope, kinds.query.json, body, options, limit);
   }
 }
 
@@ -204,12 +203,12 @@ class Run implements ReadRun {
   #isClosed = false;
   #request: RequestId | null = null;
 
-  constructor(scope: Scope, endpoint: StatementEndpoint, body: ParsedBody, options: StatementOptions, limit: RunLimit) {
+  constructor(scope: Scope, requestKind: RequestKind, body: ParsedBody, options: StatementOptions, limit: RunLimit) {
     const { connection, context } = scope;
     const { hrana } = body;
     this.#scope = scope;
     connection.setTableRules(options.tableRules);
-    connection.hasStrictNames = endpoint !== "load" && hasStrictNames(body, options);
+    connection.hasStrictNames = !requestKind.isLoad && hasStrictNames(body, options);
     const counters = initialCounters(body, options);
     if (counters !== null) {
       this.#before = connection.counters();
@@ -222,7 +221,7 @@ class Run implements ReadRun {
     context.rows.isStreamed = scope.kind === "read";
     this.#steps =
       hrana === undefined
-        ? new RqliteScript(scope, endpoint, options).run(body, limit)
+        ? new RqliteScript(scope, requestKind, options).run(body, limit)
         : new HranaScript(scope, hrana, options, options.protobufRows).run();
   }
 
@@ -292,8 +291,8 @@ function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResu
 }
 
 /** The shell's `.read` and a client's `exec` send a dump as an ordinary write. */
-function isDump(endpoint: StatementEndpoint, { statements }: ParsedBody): boolean {
-  if (endpoint === "load") return true;
+function isDump(requestKind: RequestKind, { statements }: ParsedBody): boolean {
+  if (requestKind.isLoad) return true;
   for (const { sql } of statements) if (beginsAsDump(sql)) return true;
   return false;
 }
@@ -301,7 +300,7 @@ function isDump(endpoint: StatementEndpoint, { statements }: ParsedBody): boolea
 /** Runs a dump, and makes the database's migration history follow its tables. */
 function withHistory(
   scope: Scope,
-  endpoint: StatementEndpoint,
+  requestKind: RequestKind,
   body: ParsedBody,
   limit: RunLimit,
   run: () => GroupRunResult,
@@ -322,7 +321,7 @@ function withHistory(
   connection.restoreCounters(counters);
   if (isStopped) return { type: "stopped" };
   if (!followed.ok) return { type: "undone", result: failedReply(plainFailure(followed.error)) };
-  if (followed.value === null || endpoint !== "load") return outcome;
+  if (followed.value === null || !requestKind.isLoad) return outcome;
   return { ...outcome, result: { ...result, body: withLoadWarning(result.body, followed.value) } };
 }
 
@@ -336,7 +335,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   context.setLimit(limit);
   const leases = leasesIn(connection);
   context.dumpLoad = dumpLoad;
-  const outcome = new Run(scope, "load", body, options, limit).write();
+  const outcome = new Run(scope, kinds.load.text, body, options, limit).write();
   context.dumpLoad = null;
   scope.mayHaveChanged ||= dumpLoad.hasRun;
   if (outcome.type !== "done") return outcome;
@@ -361,9 +360,9 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
 }
 
 /** Returns false for a request that certainly can't run in the transaction of a group. */
-function mayShare(endpoint: StatementEndpoint, { hrana }: ParsedBody): boolean {
+function mayShare(requestKind: RequestKind, { hrana }: ParsedBody): boolean {
   // A load may end in a full rollback.
-  if (hrana === undefined) return endpoint !== "load";
+  if (hrana === undefined) return !requestKind.isLoad;
   // Some settings can't change inside a transaction. `busy_timeout` is exempt: applications routinely set it, and it affects no result.
   return Object.keys(hrana.stream.settings).every((name) => name === "busy_timeout");
 }

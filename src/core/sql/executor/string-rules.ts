@@ -8,8 +8,9 @@
  * A string without a write takes part in another string's write if it begins or ends the transaction around it. A BEGIN that nothing ends,
  * or a COMMIT outside a transaction, could only make the request fail, so it is skipped as in rqlite.
  */
+
+import type { RequestKind } from "../kinds/mod.ts";
 import type { Statements } from "../request/mod.ts";
-import type { StatementEndpoint } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
 import {
   endsAt,
@@ -41,7 +42,7 @@ interface RequestFacts {
 
 /** The rules for one request. A string with a single statement and nothing after it is never scanned. */
 export class StringRules {
-  readonly #endpoint: StatementEndpoint;
+  readonly #requestKind: RequestKind;
   readonly #statements: Statements;
   /** Null until they are needed. */
   #facts: RequestFacts | null = null;
@@ -49,8 +50,8 @@ export class StringRules {
   #index = -1;
   #effect: StatementEffect | null = null;
 
-  constructor(endpoint: StatementEndpoint, statements: Statements) {
-    this.#endpoint = endpoint;
+  constructor(requestKind: RequestKind, statements: Statements) {
+    this.#requestKind = requestKind;
     this.#statements = statements;
   }
 
@@ -63,7 +64,7 @@ export class StringRules {
   /** Returns whether the statement from `from` to `tail` provides the string's entry. */
   isLast(sql: Uint8Array, from: number, tail: number, isForRows: boolean): boolean {
     if (isBlankFrom(sql, tail)) return true;
-    if (this.#endpoint === "load" || !endsAt(sql, tail)) return false;
+    if (this.#requestKind.isLoad || !endsAt(sql, tail)) return false;
     return (isForRows && !isHiddenBySemicolons(sql, from, tail)) || this.#runsInFull(sql);
   }
 
@@ -78,7 +79,7 @@ export class StringRules {
 
   /** A string takes part in a write if it contains one, or if it has a statement such as COMMIT and another string writes. */
   #runsInFull(sql: Uint8Array): boolean {
-    if (this.#endpoint === "query") return false;
+    if (this.#requestKind.isReadOnly) return false;
     this.#effect ??= scriptEffect(sql);
     return this.#effect === "write" || (this.#effect === "connection" && this.#request.hasWrite);
   }

@@ -1,5 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { type BodyFormat, isHrana, isUtf16, notUtf8, refusal, type TextReply, toUtf8 } from "../results/mod.ts";
+import type { BodyFormat } from "../kinds/mod.ts";
+import { isUtf16, notUtf8, refusal, type TextReply, toUtf8 } from "../results/mod.ts";
 import { isMarked, splitBatch } from "./batch.ts";
 import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
@@ -56,13 +57,26 @@ export function parseBody(
   memory: ParseMemory = {},
   sharers = 1,
 ): Outcome<ParsedBody> {
-  if (format === "json") return parseJson(new BodyReader(body, memory, sharers));
-  if (format === "batch") return parseBatch("json", body, memory, sharers);
-  if (isHrana(format)) {
-    const hrana = parseHrana(format, body, null, memory, sharers);
-    return hrana.ok ? done({ statements: hrana.value.statements, disallowedPragma: false, hrana: hrana.value }) : hrana;
+  switch (format) {
+    case "json":
+      return parseJson(new BodyReader(body, memory, sharers));
+    case "text":
+      return parseText(body);
+    case "batch":
+      return parseBatch("json", body, memory, sharers);
+    case "transaction":
+      return failed("no transaction has this token");
+    case "pipeline":
+    case "cursor":
+    case "single": {
+      const hrana = parseHrana(format, body, null, memory, sharers);
+      if (!hrana.ok) return hrana;
+      return done({ statements: hrana.value.statements, disallowedPragma: false, hrana: hrana.value });
+    }
   }
-  if (format === "transaction") return failed("no transaction has this token");
+}
+
+function parseText(body: Uint8Array): Outcome<ParsedBody> {
   const text = toUtf8(body);
   if (!text.ok) return text;
   const only = statement(text.value, noParameters);

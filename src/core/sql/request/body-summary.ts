@@ -3,7 +3,7 @@
  * reads only the beginning. It takes a string only from a place where SQL belongs, so that parameters never appear.
  */
 import { decodeContinuation, parseJson } from "../../base/mod.ts";
-import { type BodyFormat, isHrana } from "../results/mod.ts";
+import type { BodyFormat, RequestKind } from "../kinds/mod.ts";
 import { beginsWith, statementRanges, tokensOf, wordOf } from "../words/mod.ts";
 import { formatOfPart, joinBatch, lengthBytes, splitBatch } from "./batch.ts";
 import { decodeBaton } from "./hrana-stream.ts";
@@ -60,20 +60,28 @@ function* hranaTexts(json: string): Generator<string> {
 }
 
 function textsOf(format: BodyFormat, head: Uint8Array): Iterable<string> {
-  if (format === "batch") return textsOf(formatOfPart(head[lengthBytes]), head.subarray(lengthBytes));
-  if (format === "transaction") {
-    const inner = decodeContinuation(head.slice());
-    return inner === null ? [] : textsOf(inner.format, inner.body);
+  switch (format) {
+    case "json":
+      return rqliteTexts(new TextDecoder().decode(head));
+    case "text":
+      // SQLite stops at a NUL too. In UTF-16, the quotes after it could not be told from parts of other characters.
+      return new TextDecoder().decode(head).split("\0", 1);
+    case "batch":
+      return textsOf(formatOfPart(head[lengthBytes]), head.subarray(lengthBytes));
+    case "transaction": {
+      const inner = decodeContinuation(head.slice());
+      return inner === null ? [] : textsOf(inner.format, inner.body);
+    }
+    case "pipeline":
+    case "cursor":
+    case "single":
+      return hranaTexts(new TextDecoder().decode(head));
   }
-  const text = new TextDecoder().decode(head);
-  if (isHrana(format)) return hranaTexts(text);
-  // SQLite stops at a NUL too. In UTF-16, the quotes after it could not be told from parts of other characters.
-  return format === "json" ? rqliteTexts(text) : text.split("\0", 1);
 }
 
 /** Copies enough of a body for its summary. A batch remains a batch, with the beginning of each write. */
-export function bodyHead(format: BodyFormat | null, body: Uint8Array): Uint8Array<ArrayBuffer> {
-  if (format !== "batch") return new Uint8Array(body.subarray(0, bodyHeadBytes));
+export function bodyHead(kind: RequestKind, body: Uint8Array): Uint8Array<ArrayBuffer> {
+  if (!kind.isBatch) return new Uint8Array(body.subarray(0, bodyHeadBytes));
   return joinBatch((splitBatch(body) ?? []).map((part) => part.subarray(0, partHeadBytes)));
 }
 

@@ -1,4 +1,5 @@
-import type { Failure, HranaFormat } from "../results/mod.ts";
+import type { HranaFormat } from "../kinds/mod.ts";
+import type { Failure } from "../results/mod.ts";
 import type { Decode, StorageClass } from "../sqlite/mod.ts";
 import type { HranaStream } from "./hrana-stream.ts";
 

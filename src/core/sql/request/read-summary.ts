@@ -1,5 +1,5 @@
 import { decodeContinuation } from "../../base/mod.ts";
-import type { BodyFormat } from "../results/mod.ts";
+import type { BodyFormat } from "../kinds/mod.ts";
 import { beginsWith, readStatement, type StatementWords } from "../words/mod.ts";
 import { closeList, closeObject, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";

@@ -1,8 +1,8 @@
+import type { HranaFormat } from "../kinds/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { cachedByColumns } from "./column-shape.ts";
 import type { Failure } from "./failure.ts";
 import { JsonOutput } from "./json-output.ts";
-import type { HranaFormat } from "./options.ts";
 
 /** Numbers at the end of a statement's result. */
 export interface ResultNumbers {

@@ -1,5 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { DirectRunner } from "../../sql/executor/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import { asOwnSql, type DirectRow, type JsonReply, type Move, move, plainOptions } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
@@ -29,8 +30,7 @@ export type InlineResult = JsonReply | Move<"thread">;
 
 /** A read that every database can answer, and that takes the same path as a client's. */
 const warmUpRead: InlineRequest = {
-  endpoint: "query",
-  format: "json",
+  kind: kinds.query.json,
   body: new TextEncoder().encode(
     JSON.stringify([[asOwnSql("SELECT * FROM sqlite_schema WHERE rowid > ? ORDER BY rowid LIMIT 20"), 0]]),
   ),
@@ -115,9 +115,9 @@ export class InlineReader extends ReaderView {
     this.#read(at, warmUpRead, null);
   }
 
-  #read(at: LogIndex, { endpoint, format, body, options }: InlineRequest, counter: RunCounter | null): InlineResult {
-    const parsed = parseBody(format, body);
-    if (!parsed.ok || (endpoint !== "query" && endpoint !== "request")) return move("thread");
+  #read(at: LogIndex, { kind, body, options }: InlineRequest, counter: RunCounter | null): InlineResult {
+    const parsed = parseBody(kind.format, body);
+    if (!parsed.ok || kind.type !== "statements" || kind.isWrite) return move("thread");
     const { statements } = parsed.value;
     const { clock, slowMs, collector } = this.parts;
     const beganMs = clock.monotonicMs();
@@ -130,14 +130,14 @@ export class InlineReader extends ReaderView {
       const shown = snapshot && showDatabase(snapshot, options);
       if (shown === null) return move("thread");
       this.#limit.begin(clock.monotonicMs() + inlineRead.limitMs, this.#unstopped);
-      const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
+      const run = shown.runner.startRead(kind, parsed.value, options, this.#limit);
       if (!("to" in run)) {
         const first = run.next(inlineRead.resultBytesMax);
         const { faults } = run.tally;
         run.close();
         const isSuccess = first.type === "json" && first.failure === null && faults === 0;
         if (isSuccess && !this.#limit.hasStopped && clock.monotonicMs() - beganMs < slowMs) {
-          counter?.add(endpoint, options.transaction, statements.length);
+          counter?.add(kind, options.transaction, statements.length);
           return { ...first, statements: statements.length };
         }
       }
@@ -180,7 +180,7 @@ export class InlineReader extends ReaderView {
       // After an interrupt, SQLite may have loaded only part of the schema.
       this.#closeDirect();
     }
-    if (rows !== null) this.#counter.add("query", false, 1);
+    if (rows !== null) this.#counter.add(kinds.query.json, false, 1);
     else collector?.retract();
     return rows;
   }

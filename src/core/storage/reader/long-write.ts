@@ -91,7 +91,7 @@ export class LongWrite {
   /** Returns what the writer has to commit, or null if it has to run the request itself, or if the request was cancelled. */
   async run(at: LogIndex): Promise<NamedTransaction | null> {
     const { request } = this.#order;
-    const parsed = parseBody(request.format, request.body, this.#parts.bounds);
+    const parsed = parseBody(request.kind.format, request.body, this.#parts.bounds);
     if (!parsed.ok || !beginCancelToken(this.#parts.cells, request.cancelToken)) return null;
     const job = createJob(withDefaultTimeout(request, this.#parts, "writer"), parsed.value);
     let attempt: Attempt = "undone";
@@ -100,8 +100,15 @@ export class LongWrite {
       attempt = this.#attempt(job, this.#parts.spares.pop() ?? (await this.#parts.loadWriter()), at);
     freeIfLong(request.body);
     if (attempt === null) return null;
-    const { result, receipt, mayHaveChanged, endpoint, tally } = job;
-    const answer = { result, receipt, mayHaveChanged, endpoint, tally, statements: job.body.statements.length };
+    const { result, receipt, mayHaveChanged, tally } = job;
+    const answer = {
+      result,
+      receipt,
+      mayHaveChanged,
+      kind: job.request.kind,
+      tally,
+      statements: job.body.statements.length,
+    };
     return { type: "transaction", ...(attempt === "undone" ? { databases: [], rows: null } : attempt), answer };
   }
 

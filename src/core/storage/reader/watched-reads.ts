@@ -1,5 +1,6 @@
 import { freeBytes, type Hasher, type LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
+import { kinds } from "../../sql/kinds/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { type JsonReply, type RunLimit, refusal } from "../../sql/results/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
@@ -62,10 +63,10 @@ export function runWatched(
       const { runner, limits } = shown;
       const limit = createLimit(timeoutMsOf(options, limits, "reader"));
       if (!parsed.ok) return refuse(parsed.error);
-      const read = runner.startRead("request", parsed.value, options, limit);
+      const read = runner.startRead(kinds.request.json, parsed.value, options, limit);
       const isRefused = "to" in read;
       // Run it again as a plain query to get the error message.
-      const started = isRefused ? runner.startRead("query", parsed.value, options, limit) : read;
+      const started = isRefused ? runner.startRead(kinds.query.json, parsed.value, options, limit) : read;
       if ("to" in started) return finish(tooLong(), true);
       const first = started.next(resultBytesMax);
       started.close();

@@ -10,6 +10,7 @@
  * which saves the extra SQLite instances (`cluster/host/node-limits.ts`).
  */
 
+import { hasSql, hasType } from "../../sql/kinds/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { liftedTimeoutMs } from "../../sql/results/mod.ts";
 import { sizeOf } from "./page-changes.ts";
@@ -109,15 +110,15 @@ const allowsInline = (dbTimeoutMs: number): boolean =>
   dbTimeoutMs === 0 || (dbTimeoutMs >= ignoredTimeoutMsMin && dbTimeoutMs !== liftedTimeoutMs);
 
 /** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
-export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "endpoint">): boolean =>
-  body.length <= inline.requestBytesMax && format !== "batch" && allowsInline(options.dbTimeoutMs);
+export const mayBeShortRead = ({ kind, body, options }: InlineRequest): boolean =>
+  body.length <= inline.requestBytesMax && !kind.isBatch && allowsInline(options.dbTimeoutMs);
 
 /** Like `mayBeShortRead`, for an inline write. */
-export const mayBeShortWrite = (request: WorkRequest): boolean =>
-  request.options.database === undefined &&
-  (request.endpoint === "commit"
-    ? sizeOf(request.body) <= inlineWrite.changedBytesMax
-    : (request.endpoint === "execute" || request.endpoint === "request") && mayBeShortRead(request));
+export function mayBeShortWrite(request: WorkRequest): boolean {
+  if (request.options.database !== undefined) return false;
+  if (hasType(request, "commit")) return sizeOf(request.body) <= inlineWrite.changedBytesMax;
+  return hasSql(request) && !request.kind.isReadOnly && !request.kind.isLoad && mayBeShortRead(request);
+}
 
 /** Failed attempts may use 1/50 of a thread's time, so each one blocks further attempts for 50 times its duration. */
 const costFactor = 50;

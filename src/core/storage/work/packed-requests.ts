@@ -1,4 +1,5 @@
 import { assert, isBytes, joinBytes, present, requestId } from "../../base/mod.ts";
+import { kindOfCode } from "../../sql/kinds/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import { arraysOf } from "./page-changes.ts";
 import type { StatementRequest, WorkRequest } from "./statement-messages.ts";
@@ -20,23 +21,10 @@ export interface PackedRequests<Request extends WorkRequest = StatementRequest> 
 }
 
 /**
- * Request ID, endpoint, format, index of the options, slot and key of the cancel token, index of a long body or -1,
+ * Request ID, code of the kind, index of the options, slot and key of the cancel token, index of a long body or -1,
  * start, end.
  */
-const headLength = 9;
-const endpoints = [
-  "execute",
-  "query",
-  "request",
-  "load",
-  "analyse",
-  "check",
-  "watch",
-  "commit",
-  "record",
-  "catalog",
-] as const;
-const formats = ["json", "text", "batch", "pipeline", "cursor", "single", "transaction", null] as const;
+const headLength = 8;
 /** For longer bodies, transferring a buffer costs less than copying it. */
 export const longBodyBytes = 64 * 1024;
 
@@ -62,16 +50,15 @@ export function packRequests<Request extends WorkRequest>(
     let place = options.indexOf(request.options);
     if (place < 0) place = options.push(request.options) - 1;
     heads[head] = request.id;
-    heads[head + 1] = endpoints.indexOf(request.endpoint);
-    heads[head + 2] = formats.indexOf(request.format);
-    heads[head + 3] = place;
-    heads[head + 4] = cancelToken.slot;
-    heads[head + 5] = cancelToken.key;
+    heads[head + 1] = request.kind.code;
+    heads[head + 2] = place;
+    heads[head + 3] = cancelToken.slot;
+    heads[head + 4] = cancelToken.key;
     if (forwardIds !== null && request.forwardId !== null) forwardIds[head / headLength] = request.forwardId;
-    heads[head + 6] = isShort(body) ? -1 : longBodies.push(body) - 1;
-    heads[head + 7] = end;
+    heads[head + 5] = isShort(body) ? -1 : longBodies.push(body) - 1;
+    heads[head + 6] = end;
     if (isShort(body)) end += body.length;
-    heads[head + 8] = end;
+    heads[head + 7] = end;
     head += headLength;
   }
   const arrays = longBodies.flatMap((body) => (isBytes(body) ? body : arraysOf(body)));
@@ -88,14 +75,13 @@ export function unpackRequests<Request extends WorkRequest>(packed: PackedReques
   const requests: Request[] = [];
   for (let head = 0; head < heads.length; head += headLength) {
     const number = (offset: number): number => heads[head + offset] ?? -1;
-    const long = number(6);
+    const long = number(5);
     requests.push({
       id: requestId(number(0)),
-      endpoint: present(endpoints[number(1)], "a packed request has an endpoint"),
-      format: formats[number(2)],
-      body: long < 0 ? bytes.subarray(number(7), number(8)) : present(longBodies[long], "a long body came along"),
-      options: present(options[number(3)], "a packed request has options"),
-      cancelToken: { slot: number(4), key: number(5) },
+      kind: kindOfCode(number(1)),
+      body: long < 0 ? bytes.subarray(number(6), number(7)) : present(longBodies[long], "a long body came along"),
+      options: present(options[number(2)], "a packed request has options"),
+      cancelToken: { slot: number(3), key: number(4) },
       forwardId: forwardIds?.[requests.length] || null,
     } as Request);
   }

@@ -1,4 +1,5 @@
-import type { RunTally, StatementEndpoint } from "../../sql/results/mod.ts";
+import type { RequestKind } from "../../sql/kinds/mod.ts";
+import type { RunTally } from "../../sql/results/mod.ts";
 
 const noCounts = {
   executions: 0,
@@ -33,14 +34,14 @@ export class RunCounter {
   }
 
   /** Counts a request with its number of statements. */
-  add(endpoint: StatementEndpoint, transaction: boolean, statements: number): void {
+  add({ endpoint }: RequestKind, transaction: boolean, statements: number): void {
     const names = namesOf[endpoint];
     this.#counts[names.statements] += statements;
     if (transaction) this.#counts[names.transactions]++;
   }
 
   /** Counts a request's outcome. For a streamed response, call it after the stream has ended. */
-  tally(endpoint: StatementEndpoint, { faults, forcedQueries }: RunTally): void {
+  tally({ endpoint }: RequestKind, { faults, forcedQueries }: RunTally): void {
     this.#counts[namesOf[endpoint].faults] += faults;
     this.#counts.executions_force_queries += forcedQueries;
   }

@@ -1,15 +1,13 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
+import type { CatalogKind, CommitKind, ReplayKind, SqlKind } from "../../sql/kinds/mod.ts";
 import {
-  type BodyFormat,
   errorBody,
   failedReply,
   failureOfText,
-  isHrana,
   type JsonReply,
   type Move,
   type RunResult,
   refusal,
-  type StatementEndpoint,
   type StatementOptions,
   type TextReply,
 } from "../../sql/results/mod.ts";
@@ -34,23 +32,17 @@ export interface WatchedResults {
   readonly results: readonly WatchedResult[];
 }
 
-/** All kinds of work have the same fields, so that the hot paths see one object shape. Only SQL has a format. */
-export interface WorkOf<Endpoint, Body = Uint8Array<ArrayBuffer>, Format = null> {
-  readonly endpoint: Endpoint;
-  readonly format: Format;
+/** All kinds of work have the same fields, so that the hot paths see one object shape. */
+export interface WorkOf<Kind, Body = Uint8Array<ArrayBuffer>> {
+  readonly kind: Kind;
   /** A large body is transferred to the engine thread, and put back here if the work has to run again. */
   body: Body;
 }
 
-/**
- * SQL, which is not parsed until a worker runs it. `analyse` is `/db/sql`, which runs nothing. `check` only validates the body,
- * and returns an empty one. `watch` runs live queries (`runWatched`).
- */
-export type SqlWork = WorkOf<StatementEndpoint | "analyse" | "check" | "watch", Uint8Array<ArrayBuffer>, BodyFormat>;
-/** A commit by changed pages, or by replaying an encoded `TransactionRecord`. Neither leaves the leader. */
-export type CommitWork = WorkOf<"commit", PageChanges> | WorkOf<"record">;
-/** The body of `catalog` is a `DatabaseCommand` as JSON, because followers forward it. */
-export type Work = SqlWork | CommitWork | WorkOf<"catalog">;
+/** SQL, which is not parsed until a worker runs it. */
+export type SqlWork = WorkOf<SqlKind>;
+export type CommitWork = WorkOf<CommitKind, PageChanges> | WorkOf<ReplayKind>;
+export type Work = SqlWork | CommitWork | WorkOf<CatalogKind>;
 
 export type StatementRequest = SqlWork & RequestHead;
 export type WorkRequest = Work & RequestHead;
@@ -73,17 +65,17 @@ export type ThreadResult =
   | ({ readonly type: "watched" } & WatchedResults);
 
 /** The parts of a request that affect its result. */
-export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body" | "options">;
+export type InlineRequest = Pick<StatementRequest, "kind" | "body" | "options">;
 
 /** Builds the reply for a request that has failed as a whole. Includes `elapsedMs` unless it is null. */
 export function failedRequest(
-  { endpoint, format, options }: WorkRequest,
+  { kind, options }: WorkRequest,
   code: string,
   message: string,
   elapsedMs: number | null,
 ): JsonReply | TextReply {
-  if (endpoint === "watch") return refusal("FAILED", message);
-  if (isHrana(format) || endpoint === "commit" || endpoint === "record") return failedReply({ code, message });
+  if (kind.type === "watch") return refusal("FAILED", message);
+  if (kind.isHrana || kind.type === "commit" || kind.type === "record") return failedReply({ code, message });
   // rqlite's format has no codes, so derive the one that a forwarding node would.
   return { type: "json", body: errorBody(message, options, elapsedMs), failure: failureOfText(message) };
 }

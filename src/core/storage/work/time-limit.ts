@@ -3,6 +3,8 @@
  * `timeout_ms` too, and the lower of the two applies. A session (an open transaction) ignores `db_timeout`, so that parameter does not
  * replace the node's limit there.
  */
+
+import type { RequestKind } from "../../sql/kinds/mod.ts";
 import type { DatabaseLimits } from "../../sql/request/mod.ts";
 import { liftedTimeoutMs, type StatementOptions } from "../../sql/results/mod.ts";
 
@@ -16,13 +18,13 @@ const ownTimeoutMs = (options: StatementOptions, place: RunPlace): number =>
   place === "session" ? 0 : options.dbTimeoutMs;
 
 /** Gives `-db-timeout` to a request without a limit of its own. A load is exempt, so that the limit can't get in the way of a restore. */
-export function withDefaultTimeout<Request extends { readonly endpoint?: string; readonly options: StatementOptions }>(
+export function withDefaultTimeout<Request extends { readonly kind: RequestKind; readonly options: StatementOptions }>(
   request: Request,
   { defaultTimeoutMs = 0 }: { readonly defaultTimeoutMs?: number },
   place: RunPlace,
 ): Request {
-  const { endpoint, options } = request;
-  const isExempt = endpoint === "load" || options.dbTimeoutMs === liftedTimeoutMs;
+  const { kind, options } = request;
+  const isExempt = kind.isLoad || options.dbTimeoutMs === liftedTimeoutMs;
   if (defaultTimeoutMs === 0 || isExempt || ownTimeoutMs(options, place) > 0) return request;
   return { ...request, options: { ...options, defaultTimeoutMs } };
 }

@@ -1,4 +1,5 @@
-import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
+import { assert, freeBytes, isBytes, present, type Term } from "../../base/mod.ts";
+import { hasSql, hasType } from "../../sql/kinds/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeErrors, notBegun, parseBatch, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { type GroupRunResult, hranaSqlError, type TransactionScope } from "../../sql/results/mod.ts";
@@ -92,15 +93,15 @@ const laterSlowMs = 250;
 
 /** Returns the changed pages if a request commits a session in the default database. */
 const defaultChangesOf = (job: Job | undefined): TransactionChanges | null =>
-  job?.request.endpoint === "commit" && job.request.body.type === "default" ? job.request.body : null;
+  job !== undefined && hasType(job.request, "commit") && job.request.body.type === "default" ? job.request.body : null;
 
 /** Whether a request writes to named databases, whose pages are stored as rows of the default database. */
 const isNested = ({ request }: Job): boolean =>
-  request.options.database !== undefined || request.endpoint === "catalog";
+  request.options.database !== undefined || request.kind.type === "catalog";
 
 /** The default database's `foreign_keys` setting for a request. Users' foreign keys must not act on the catalog of databases. */
 const foreignKeysFor = (job: Job): boolean | null =>
-  job.request.endpoint === "catalog" || job.request.endpoint === "commit" ? false : foreignKeysIn(job);
+  job.request.kind.type === "catalog" || job.request.kind.type === "commit" ? false : foreignKeysIn(job);
 
 /** Whether a group's first request, which has just run, was slow and is followed by one that may roll it back. */
 const hasSlowHead = ([first, second]: readonly Job[]): boolean =>
@@ -186,11 +187,11 @@ export class GroupRunner {
   #pack(jobs: readonly Job[]): PackedResults {
     const returned: NonNullable<PackedResults["returned"]>[number][] = [];
     for (const job of jobs) {
-      const { id, body, endpoint } = job.request;
+      const { id, body } = job.request;
       packJob(this.#packer, job);
       const runsAgain = job.state.type === "requeued" || restartOf(job) !== null;
       if (runsAgain) this.#parts.collector?.retract(job.attempt);
-      if (endpoint === "commit" || body.length < longBodyBytes) continue;
+      if (!isBytes(body) || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
       if (job.deduplication.type !== "forwarded" || job.result.type === "stopped") returned.push({ id, body });
       else freeBytes(body);
@@ -236,16 +237,16 @@ export class GroupRunner {
 
   /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */
   #admit(request: WorkRequest, groupSize: number): Job {
-    const { format, body } = request;
+    const { kind } = request;
     const job = createJob(
-      format === null || format === "batch" ? request : withDefaultTimeout(request, this.#parts, "writer"),
+      kind.format === null || kind.isBatch ? request : withDefaultTimeout(request, this.#parts, "writer"),
     );
-    if (format === null) return job;
+    if (!hasSql(request)) return job;
     const { outbox } = request.options;
     const parsed =
       outbox === undefined
-        ? parseBody(format, body, this.#parts.bounds, groupSize)
-        : parseBatch(outbox.format, body, this.#parts.bounds, groupSize);
+        ? parseBody(request.kind.format, request.body, this.#parts.bounds, groupSize)
+        : parseBatch(outbox.format, request.body, this.#parts.bounds, groupSize);
     if (parsed.ok) job.body = parsed.value;
     else settle(job, refusedBody(parsed.error));
     // With only one commit to make, a `GroupAttempt` could only waste time.

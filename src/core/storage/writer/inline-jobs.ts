@@ -1,5 +1,6 @@
 import type { Term } from "../../base/mod.ts";
 import { DirectRunner } from "../../sql/executor/mod.ts";
+import { hasSql } from "../../sql/kinds/mod.ts";
 import { type ParsedBody, parseBody } from "../../sql/request/mod.ts";
 import {
   commitResult,
@@ -59,7 +60,7 @@ export class InlineJobs {
   admit(requests: readonly WorkRequest[]): Job[] | null {
     const jobs: Job[] = [];
     for (const request of requests) {
-      const body = request.format !== null && mayBeShortWrite(request) ? parseBody(request.format, request.body) : null;
+      const body = hasSql(request) && mayBeShortWrite(request) ? parseBody(request.kind.format, request.body) : null;
       if (!body?.ok) return null;
       jobs.push(createJob(request, body.value));
     }

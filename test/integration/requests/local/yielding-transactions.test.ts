@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { nodeId } from "../../../../src/core/base/mod.ts";
 import { Pool } from "../../../../src/core/client/adapters/connections.ts";
 import { beginSql, encodeExecution } from "../../../../src/core/client/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
 import { caller, Leader, workOf } from "../../../unit/requests/local/leader-double.ts";
 
@@ -95,7 +96,7 @@ test("a transaction that has yielded the lock while its client's node was lost c
 
 test("a read-only user's yielding transaction doesn't take the write lock speculatively", async () => {
   const leader = new Leader();
-  await leader.run({ ...workOf(beginSql.yielding), endpoint: "query" }, caller);
+  await leader.run({ ...workOf(beginSql.yielding), kind: kinds.query.pipeline }, caller);
   expect([leader.host.metrics.transactions.open, leader.host.writeLock.isTaken]).toEqual([1, false]);
 });
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Refusal, Reply } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "../routes/fake-node.ts";
 
@@ -24,7 +25,7 @@ describe("request bodies of the SQL endpoints", () => {
       const node = new FakeNode();
       const response = await node.post(path, body);
       expect(node.calls.map(({ name }) => name)).toEqual(["submit"]);
-      expect(node.asked).toMatchObject({ endpoint, body: bytesOf(body) });
+      expect(node.asked).toMatchObject({ kind: { endpoint }, body: bytesOf(body) });
       expect(response.status).toBe(200);
       expect(response.headers.get("content-type")).toBe(type);
       expect(response.headers.get("x-rqlite-served-by")).toBe("here:4001");
@@ -54,7 +55,7 @@ describe("format of the body", () => {
   ])("%s with Content-Type %s reads the body as %s", async (path, type, format) => {
     const node = new FakeNode();
     await node.post(path, "SELECT 1", { "Content-Type": type });
-    expect(node.asked).toMatchObject({ format });
+    expect(node.asked).toMatchObject(path === "/db/sql" ? { format } : { kind: { format } });
   });
 
   test("a JSON body sent as text/plain gets a 400 that names the correct Content-Type", async () => {
@@ -78,13 +79,13 @@ describe("GET", () => {
   test("GET /db/query passes the raw bytes of q to the service as SQL text", async () => {
     const node = new FakeNode();
     await node.get("/db/query?q=SELECT+%ff%20");
-    expect(node.asked).toMatchObject({ endpoint: "query", format: "text" });
+    expect(node.asked).toMatchObject({ kind: kinds.query.text });
     expect(node.asked).toMatchObject({ body: Uint8Array.from([...bytesOf("SELECT "), 0xff, 0x20]) });
   });
   test("GET /db/query without q submits an empty statement", async () => {
     const node = new FakeNode();
     expect((await node.get("/db/query")).status).toBe(200);
-    expect(node.asked).toMatchObject({ endpoint: "query", format: "text", body: new Uint8Array(0) });
+    expect(node.asked).toMatchObject({ kind: kinds.query.text, body: new Uint8Array(0) });
   });
   test("GET /db/query passes a new buffer for each request, because the service may transfer it", async () => {
     const buffers: ArrayBuffer[] = [];

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Refusal } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { bytesOf, FakeNode, streamOf, textOf } from "./fake-node.ts";
 
 const file = `SQLite format 3\0${"p".repeat(1000)}`;
@@ -109,8 +110,7 @@ describe("/db/load", () => {
       node.calls.length = 0;
       const response = await node.post("/db/load?timings", form, { "Content-Type": "application/json" });
       expect(node.calls.map(({ name }) => name)).toEqual([method]);
-      if (method === "submit")
-        expect(node.asked).toMatchObject({ endpoint: "load", format: "text", body: bytesOf(body) });
+      if (method === "submit") expect(node.asked).toMatchObject({ kind: kinds.load.text, body: bytesOf(body) });
       else expect(taken.pop()).toBe(body);
       expect(response.status).toBe(200);
       expect(response.headers.get("content-type")).toBe("text/plain; charset=utf-8");

@@ -262,10 +262,10 @@ test("the token in a Hrana hello authorizes every request, and a second hello re
   expect([stranger.closedWith, stranger.closeReason, stranger.bodies]).toEqual([1008, "unauthorized", []]);
   const client = new Client([], { authorizer }).say({ type: "hello", jwt: "query" }).ask(open, execute("a"));
   await client.hears(3);
-  expect(client.node.asked).toMatchObject({ endpoint: "query" });
+  expect(client.node.asked).toMatchObject({ kind: { endpoint: "query" } });
   client.say({ type: "hello", jwt: "query execute" }).ask(execute("a"));
   await client.hears(5);
-  expect(client.node.calls[1]?.argument).toMatchObject({ endpoint: "request" });
+  expect(client.node.calls[1]?.argument).toMatchObject({ kind: { endpoint: "request" } });
 });
 
 /** Binds the tokens `a`, `a2` and `b` to the database of their first letter, and refuses all others. */

@@ -14,7 +14,10 @@ test.each([
   const node = new FakeNode();
   const response = await node.post(path, json, { "content-type": "text/plain" });
   expect([response.status, response.headers.get("content-type")]).toEqual([200, type]);
-  expect(node.asked).toMatchObject({ endpoint: "request", format, requestOptions: { level: "linearizable" } });
+  expect(node.asked).toMatchObject({
+    kind: { endpoint: "request", format },
+    requestOptions: { level: "linearizable" },
+  });
 });
 
 test("an unknown read_level is accepted, and libSQL's endpoints then read linearizably", async () => {
@@ -72,7 +75,7 @@ test("/v2/pipeline requires the query permission, and is read-only without the e
   expect((await node.post("/v2/pipeline", json, { authorization: "execute" })).status).toBe(401);
   expect(node.calls).toEqual([]);
   await node.post("/v2/pipeline", json, { authorization: "query" });
-  expect(node.asked).toMatchObject({ endpoint: "query" });
+  expect(node.asked).toMatchObject({ kind: { endpoint: "query" } });
 });
 
 test.each([
@@ -143,7 +146,7 @@ test("/v3-protobuf/pipeline translates the request to JSON and the response back
   expect([response.status, response.headers.get("content-type")]).toEqual([200, "application/x-protobuf"]);
   expect(messageOf("PipelineRespBody").decode(await response.bytes())).toEqual({ results: [{ ok: { close: {} } }] });
   const body = '{"baton":"0.1.1","requests":[{"type":"execute","stmt":{"sql":"a","args":[],"named_args":[]}}]}';
-  expect(node.asked).toMatchObject({ format: "pipeline", body: bytesOf(body) });
+  expect(node.asked).toMatchObject({ kind: { format: "pipeline" }, body: bytesOf(body) });
   const refused = await node.post("/v3-protobuf/pipeline", "{}");
   expect([refused.status, await refused.json()]).toMatchObject([400, { code: "INVALID_REQUEST" }]);
 });

@@ -31,8 +31,7 @@ test("the check after a load gives up on a very long answer", async () => {
     },
   });
   const node = new FakeNode({
-    submit: async ({ endpoint }) =>
-      endpoint === "load" ? loaded : { type: "stream", body, failure: null, statements: 0 },
+    submit: async ({ kind }) => (kind.isLoad ? loaded : { type: "stream", body, failure: null, statements: 0 }),
   });
   expect((await node.post("/db/load", "CREATE TABLE t(a)")).status).toBe(200);
   await expect.poll(() => isCancelled).toBe(true);

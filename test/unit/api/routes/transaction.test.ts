@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, listAuthorizer } from "./fake-node.ts";
 
@@ -15,11 +16,11 @@ test("/db/transaction returns a transaction ID, and a later request with that ID
   const response = await node.post("/db/transaction?mode=IMMEDIATE", "");
   expect([response.status, await response.json()]).toEqual([200, { tx: `${id}.7` }]);
   const sent = { baton: null, requests: [{ type: "execute", stmt: { sql: "BEGIN IMMEDIATE TRANSACTION locked" } }] };
-  expect(node.asked).toMatchObject({ endpoint: "execute", format: "pipeline", body: bytesOf(JSON.stringify(sent)) });
+  expect(node.asked).toMatchObject({ kind: kinds.execute.pipeline, body: bytesOf(JSON.stringify(sent)) });
   const next = new FakeNode();
   await next.post(`/db/execute?${tx}&seq=2`, '["x"]', { "content-type": "application/json" });
   const body = bytesOf(`1.${id}.2.7 json\n["x"]`);
-  expect(next.asked).toMatchObject({ endpoint: "execute", format: "transaction", body });
+  expect(next.asked).toMatchObject({ kind: kinds.execute.transaction, body });
 });
 
 test.each([
@@ -66,7 +67,7 @@ test("a user with only the query permission can begin and end a read-only transa
   expect((await node.post("/db/transaction", "", user)).status).toBe(401);
   expect(node.calls).toEqual([]);
   await node.post("/db/transaction?mode=readonly", "", user);
-  expect(node.asked).toMatchObject({ endpoint: "query" });
+  expect(node.asked).toMatchObject({ kind: { endpoint: "query" } });
   expect((await node.post(`/db/transaction/rollback?${tx}&seq=1`, "", user)).status).toBe(409);
   expect((await node.post(`/db/transaction/rollback?${tx}&seq=1`, "")).status).toBe(401);
 });

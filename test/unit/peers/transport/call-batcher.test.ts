@@ -3,6 +3,7 @@ import { logIndex } from "../../../../src/core/base/mod.ts";
 import { StopSwitch } from "../../../../src/core/base/streams/stop-switch.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/call-types.ts";
 import type { CallArguments } from "../../../../src/core/peers/wire/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { Loopback } from "./loopback.ts";
 import { bytesOf, nodesOf, type TestNode, textOf } from "./network-harness.ts";
@@ -17,10 +18,9 @@ const requestOptions: Statements["requestOptions"] = {
   freshnessStrict: false,
   linearizableTimeoutMs: 1000,
 };
-const query: Statements = { endpoint: "query", format: "json", requestOptions, write: null };
+const query: Statements = { kind: kinds.query.json, requestOptions, write: null };
 const write = (key: number, isRetry = false): Statements => ({
-  endpoint: "execute",
-  format: "json",
+  kind: kinds.execute.json,
   requestOptions,
   write: { id: BigInt(key), sinceIndex: logIndex(7), term: 3, isRetry },
 });
@@ -64,7 +64,7 @@ async function pair(): Promise<{ harness: Loopback; a: TestNode; b: TestNode }> 
   b.answers.statements = ({ args, authorization, body }) => ({
     type: "answered",
     value: { type: "json", served: args.write !== null, statements: Number(args.write?.id ?? 0n) },
-    body: bytesOf(`${args.endpoint} ${args.write?.isRetry} ${authorization} ${textOf(body as Uint8Array)}`),
+    body: bytesOf(`${args.kind.endpoint} ${args.write?.isRetry} ${authorization} ${textOf(body as Uint8Array)}`),
   });
   ask(a, query, "");
   await harness.run(50);

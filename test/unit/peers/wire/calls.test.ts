@@ -24,6 +24,7 @@ import {
   writeArguments,
   writeValue,
 } from "../../../../src/core/peers/wire/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 
 const overTheWire = (head: HeadValue): unknown => {
   const unpacked = unpackHead(packHead(head).slice());
@@ -65,21 +66,18 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   },
   "read-index": { term: term(3) },
   statements: {
-    endpoint: "request",
-    format: "text",
+    kind: kinds.request.text,
     requestOptions,
     write: { id: 2n ** 64n - 1n, sinceIndex: logIndex(9), term: 3, isRetry: true },
   },
-  pipeline: { endpoint: "request", format: "cursor", requestOptions, write: null },
+  pipeline: { kind: kinds.request.cursor, requestOptions, write: null },
   databases: {
-    endpoint: "execute",
-    format: "json",
+    kind: kinds.execute.json,
     requestOptions: { ...requestOptions, options: { ...requestOptions.options, database: "acme", isConfined: true } },
     write: null,
   },
   import: {
-    endpoint: "execute",
-    format: "json",
+    kind: kinds.execute.json,
     requestOptions: {
       ...requestOptions,
       options: {
@@ -89,10 +87,9 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     },
     write: null,
   },
-  queued: { endpoint: "execute", format: "batch", requestOptions, write: null },
+  queued: { kind: kinds.execute.batch, requestOptions, write: null },
   outbox: {
-    endpoint: "execute",
-    format: "batch",
+    kind: kinds.execute.batch,
     requestOptions: {
       ...requestOptions,
       options: {
@@ -117,10 +114,9 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     target: { type: "named", name: "acme", identity: databaseIdentity(-(2 ** 47)) },
   },
   "outbox-counts": { pending: 100_000, rejected: 0 },
-  restricted: { endpoint: "execute", format: "batch", requestOptions, write: null },
+  restricted: { kind: kinds.execute.batch, requestOptions, write: null },
   once: {
-    endpoint: "request",
-    format: "single",
+    kind: kinds.request.single,
     requestOptions: {
       ...requestOptions,
       options: { ...requestOptions.options, idempotencyKey: { key: "0:é", seq: 2 ** 53 - 1 } },
@@ -440,12 +436,22 @@ test("HTTP and TLS servers are recognized by the first bytes of their response",
 });
 
 test("a command to manage databases is sent between nodes as an execute RPC, and any other encoding is rejected", () => {
-  const args = { endpoint: "catalog", format: null, requestOptions, write: null } as const;
+  const args = { kind: kinds.catalog, requestOptions, write: null } as const;
   const [endpoint, ...rest] = writeArguments("databases", args) as HeadValue[];
   expect([endpoint, rest[0]]).toEqual(["execute", "databases"]);
   expect(readArguments("databases", overTheWire(["execute", ...rest]))).toEqual({ ok: true, value: args });
   expect(readArguments("databases", overTheWire(["query", ...rest])).ok).toBe(false);
   expect(readArguments("statements", overTheWire(["execute", ...rest])).ok).toBe(false);
+});
+
+test.each([
+  ["query", "batch"],
+  ["load", "json"],
+  ["execute", "cursor"],
+])("a call to the endpoint %s in the format %s is invalid", (endpoint, format) => {
+  const fields = (writeArguments("restricted", argumentExamples.restricted) as HeadValue[]).slice(3);
+  expect(readArguments("restricted", overTheWire([false, "request", "json", ...fields])).ok).toBe(true);
+  expect(readArguments("restricted", overTheWire([false, endpoint, format, ...fields])).ok).toBe(false);
 });
 
 test.each([
@@ -457,8 +463,7 @@ test.each([
   (format, isForSession) => {
     const written = (mark: Partial<typeof requestOptions>) =>
       writeArguments("pipeline", {
-        endpoint: "request",
-        format,
+        kind: kinds.request[format],
         requestOptions: { ...requestOptions, ...mark },
         write: null,
       });
@@ -478,8 +483,7 @@ test.each([
     options: { ...requestOptions.options, exact: true, rowsMax: limit, valueBytesMax: limit },
   };
   const written = writeArguments("pipeline", {
-    endpoint: "request",
-    format: "pipeline",
+    kind: kinds.request.pipeline,
     requestOptions: { ...limited, mayMove: true },
     write: null,
   });

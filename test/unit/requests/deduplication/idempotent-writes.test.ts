@@ -7,6 +7,7 @@ import {
   IdempotentWrites,
 } from "../../../../src/core/requests/deduplication/idempotent-writes.ts";
 import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
@@ -36,8 +37,7 @@ const tokenOf = (more: Partial<ForwardAttempt> = {}): ForwardAttempt => ({
 });
 const retry = tokenOf({ isRetry: true });
 const workWith = (options: Partial<typeof plainOptions> = {}): StatementWork => ({
-  endpoint: "execute",
-  format: "json",
+  kind: kinds.execute.json,
   body: bytes(`["INSERT INTO foo VALUES(1)"]`),
   requestOptions: { options: { ...plainOptions, ...options }, level: "weak", freshnessMs: 0, freshnessStrict: false },
 });
@@ -145,8 +145,8 @@ describe("a retried write", () => {
 
   test.each([
     [{}, "no such database: acme", 404],
-    [{ endpoint: "catalog", format: null }, "no such database: acme", 404],
-    [{ endpoint: "catalog", format: null }, "database acme exists", 409],
+    [{ kind: kinds.catalog }, "no such database: acme", 404],
+    [{ kind: kinds.catalog }, "database acme exists", 409],
     [{}, "json: unsupported value", 500],
   ] as const)('a retried write (%j) gets the HTTP status of its logged error "%s"', async (work, message, status) => {
     const response = { kind: "text", bytes: bytes(message) } as const;
@@ -171,7 +171,7 @@ describe("a retried write", () => {
   });
 
   test("a retried batch reports which of its writes failed, or null if that wasn't stored", async () => {
-    const work = { ...workWith(), format: "batch" } as const;
+    const work = { ...workWith(), kind: kinds.execute.batch } as const;
     const faults = new Map(Array.from({ length: 64 }, (_, place) => [`no such table: of_its_own_${place}`, [place]]));
     const told = new TextDecoder().decode(encodeErrors(faults));
     const first = run(tokenOf(), new Caller(), work);
@@ -258,7 +258,7 @@ describe("the term of a forwarded write", () => {
   });
 
   test("a forwarded request is rejected as not-leader if the term changes before it turns out to be a write", async () => {
-    const work: StatementWork = { ...workWith(), endpoint: "request", body: bytes(`["SELECT 1"]`) };
+    const work: StatementWork = { ...workWith(), kind: kinds.request.json, body: bytes(`["SELECT 1"]`) };
     const end = run(tokenOf(), new Caller(), work);
     host.cluster.term = term(5);
     const { task } = host;

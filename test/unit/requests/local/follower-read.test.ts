@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex } from "../../../../src/core/base/mod.ts";
 import type { Reply } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { HostDouble } from "./host-double.ts";
 import { localOperationsOf } from "./local-operations-of.ts";
@@ -27,17 +28,12 @@ function begin(mayUseLeader = false) {
   } as const;
   const body = new TextEncoder().encode(`["SELECT 1"]`);
   let found: (index: LogIndex | Reply) => void = () => {};
-  const reply = local.followerRead(
-    { endpoint: "query", format: "json", body, requestOptions },
-    1_000,
-    caller,
-    (signal) => {
-      return new Promise((resolve) => {
-        found = resolve;
-        signal.addEventListener("abort", () => resolve({ type: "no-leader" }));
-      });
-    },
-  );
+  const reply = local.followerRead({ kind: kinds.query.json, body, requestOptions }, 1_000, caller, (signal) => {
+    return new Promise((resolve) => {
+      found = resolve;
+      signal.addEventListener("abort", () => resolve({ type: "no-leader" }));
+    });
+  });
   return {
     host,
     reply,
@@ -105,7 +101,7 @@ test("a leader that is deposed while it stores a PRAGMA foreign_keys leaves it t
   });
   const requestOptions = { options: plainOptions, level: "none", freshnessMs: 0, freshnessStrict: false } as const;
   const body = new TextEncoder().encode(`["PRAGMA foreign_keys=ON"]`);
-  const reply = local.statements({ endpoint: "request", format: "json", body, requestOptions }, caller);
+  const reply = local.statements({ kind: kinds.request.json, body, requestOptions }, caller);
   await settled();
   expect([host.events, host.tasks.size]).toEqual([[], 0]);
   expect(await reply).toEqual({ type: "not-leader", isRead: false });

@@ -4,6 +4,7 @@ import { type StatementWork, summaryOfWork, Transactions } from "../../../../src
 import type { IndexOutcome } from "../../../../src/core/requests/local/task-outcomes.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { failureOfBody, type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { PageChanges, SessionCommand, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
@@ -20,8 +21,7 @@ const encoder = new TextEncoder();
 export function workOf(sql: string, baton: string | null = null): StatementWork {
   const requests = [{ type: "execute", stmt: { sql } }];
   return {
-    endpoint: "request",
-    format: "pipeline",
+    kind: kinds.request.pipeline,
     body: encoder.encode(JSON.stringify({ baton, requests })),
     requestOptions,
   };

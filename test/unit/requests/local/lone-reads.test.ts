@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 import { HostDouble } from "./host-double.ts";
@@ -19,8 +20,7 @@ test.each([
   const before = host.cancelTokens.takenTotal;
   const requestOptions = { options: plainOptions, level: "weak", freshnessMs: 0, freshnessStrict: false } as const;
   const work = {
-    endpoint: "query",
-    format: "json",
+    kind: kinds.query.json,
     body: new TextEncoder().encode(`["SELECT 1"]`),
     requestOptions,
   } as const;

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { encodeContinuation, nodeId, type TableRules, term } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { codeOfStatus, failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { beginCancelToken, type SessionCommand } from "../../../../src/core/storage/work/mod.ts";
 import { caller, changedPages, Leader, replyOf, requestOptions, workOf } from "./leader-double.ts";
@@ -182,10 +183,10 @@ const limited = { ...requestOptions, options: { ...requestOptions.options, table
 test.for([
   ["a user who may change the schema", true, {}],
   ["a token with table rules", false, { requestOptions: limited }],
-  ["a query", false, { endpoint: "query" }],
+  ["a query", false, { kind: kinds.query.pipeline }],
 ] as const)("DDL of %s keeps the write lock like a migration: %s", async ([, keepsLock, terms]) => {
   const leader = new Leader();
-  const begun = await leader.run({ ...workOf("BEGIN IMMEDIATE"), ...terms, endpoint: "request" });
+  const begun = await leader.run({ ...workOf("BEGIN IMMEDIATE"), ...terms, kind: kinds.request.pipeline });
   const baton = begun.type === "json" ? new TextDecoder().decode(begun.body) : null;
   leader.pass(4_000);
   await leader.run({ ...workOf("DROP TABLE IF EXISTS t", baton), ...terms });
@@ -420,7 +421,7 @@ test("a COMMIT responds after its changes are committed, and a retry doesn't com
     return command.type === "end" ? null : { type: "done", reply: replyOf("committed"), isOpen: false };
   };
   expect(await leader.send("COMMIT", baton)).toBe("committed");
-  expect(leader.commits).toMatchObject([{ endpoint: "commit", body: changedPages }]);
+  expect(leader.commits).toMatchObject([{ kind: kinds.commit, body: changedPages }]);
   expect(leader.orders.at(-2)).toEqual({ type: "resume", error: null });
   expect(await leader.send("COMMIT", baton)).toBe("committed");
   expect(leader.commits).toHaveLength(1);
@@ -521,7 +522,7 @@ test("continuing an already committed transaction over rqlite's API returns the 
   await leader.send("COMMIT", baton);
   leader.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   const body = encodeContinuation({ baton: baton.replace(".1.", ".3."), format: "json", body: encoder.encode("[]") });
-  const reply = await leader.run({ endpoint: "execute", format: "transaction", body, requestOptions });
+  const reply = await leader.run({ kind: kinds.execute.transaction, body, requestOptions });
   expect(reply.type === "json" && new TextDecoder().decode(reply.body)).toContain("ANSWER_LOST");
 });
 

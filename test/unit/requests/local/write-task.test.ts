@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { Fate } from "../../../../src/core/requests/local/refusal-reply.ts";
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { internalOptions, ownCaller } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { beginCancelToken } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble } from "./host-double.ts";
 
@@ -18,8 +19,7 @@ test.each([
   const fates: Fate[] = [];
   const body = new TextEncoder().encode(`["DELETE FROM t"]`);
   const work = {
-    endpoint: "execute",
-    format: "json",
+    kind: kinds.execute.json,
     body,
     requestOptions: internalOptions("weak"),
     startByMs,

@@ -4,12 +4,13 @@ import { databaseIdentity, logIndex } from "../../../../src/core/base/mod.ts";
 import { type CallArguments, readArguments, writeArguments } from "../../../../src/core/peers/wire/mod.ts";
 import { checkStatements, onlyAtHub } from "../../../../src/core/server/guests/guest-statements.ts";
 import { internalOptions, oneDatabaseRefusals } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { withKey } from "../../../../src/core/sql/results/mod.ts";
 import { falseCalls } from "../../../support/false-calls.ts";
 import { Rng } from "../../../support/rng.ts";
 
 type Statements = CallArguments["statements"];
-const plain: Statements = { endpoint: "execute", format: "json", requestOptions: internalOptions("weak"), write: null };
+const plain: Statements = { kind: kinds.execute.json, requestOptions: internalOptions("weak"), write: null };
 const write = { id: 7n, sinceIndex: logIndex(1), term: 1, isRetry: false };
 const keyed = (key: string, seq: number | null) => ({ requestOptions: withKey(plain.requestOptions, { key, seq }) });
 const till = { token: "till", database: null };
@@ -21,20 +22,19 @@ const check = (args: Partial<Statements>, body = "", guest: Parameters<typeof ch
   checkStatements({ ...plain, ...args }, new TextEncoder().encode(body), guest);
 
 test.each<[string, Partial<Statements>, string, string]>([
-  ["a load", { endpoint: "load" }, "", onlyAtHub],
-  ["a catalog command", { endpoint: "catalog", format: null }, "", onlyAtHub],
+  ["a load", { kind: kinds.load.text }, "", onlyAtHub],
+  ["a catalog command", { kind: kinds.catalog }, "", onlyAtHub],
   ["a key beside a forward ID", { ...keyed("0:a", 1), write }, "", "found both"],
-  ["a query with a forward ID", { endpoint: "query", write }, "", "only a write"],
-  ["a malformed baton", { format: "transaction" }, "x text\nSELECT 1", "baton"],
-  ["a batch of queries", { endpoint: "query", format: "batch" }, "", "batch"],
-  ["a truncated batch", { format: "batch" }, "\0", "batch"],
-  ["a batch of countless empty writes", { format: "batch" }, "\0".repeat(300_000), "at most 65536"],
+  ["a query with a forward ID", { kind: kinds.query.json, write }, "", "only a write"],
+  ["a malformed baton", { kind: kinds.execute.transaction }, "x text\nSELECT 1", "baton"],
+  ["a truncated batch", { kind: kinds.execute.batch }, "\0", "batch"],
+  ["a batch of countless empty writes", { kind: kinds.execute.batch }, "\0".repeat(300_000), "at most 65536"],
 ])("a guest can't send %s", (_, args, body, error) => {
   expect(check(args, body)).toEqual({ ok: false, error: expect.stringContaining(error) });
 });
 
 test("a guest can continue a transaction", () => {
-  expect(check({ format: "transaction" }, `1.${"a".repeat(32)}.1.5 text\nSELECT 1`).ok).toBe(true);
+  expect(check({ kind: kinds.execute.transaction }, `1.${"a".repeat(32)}.1.5 text\nSELECT 1`).ok).toBe(true);
 });
 
 test.each([

@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { leaseId, type TableRules } from "../../../../src/core/base/mod.ts";
 import type { CallArguments } from "../../../../src/core/peers/wire/mod.ts";
 import { isAllowed } from "../../../../src/core/server/handlers/peer-service.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
 const statements = (choice: DatabaseChoice): CallArguments["statements"] => ({
-  endpoint: "execute",
-  format: "json",
+  kind: kinds.execute.json,
   write: null,
   requestOptions: {
     ...{ timeoutMs: 1, level: "weak", freshnessMs: 0, freshnessStrict: false, linearizableTimeoutMs: 1 },
@@ -19,9 +19,7 @@ test("the leader allows a database-bound user's forwarded calls only if they are
   expect(isAllowed({ database: "acme" }, "statements", statements(own))).toBe(true);
   for (const other of [{}, { ...own, database: "zeta" }, { ...own, isConfined: false }])
     expect(isAllowed({ database: "acme" }, "statements", statements(other))).toBe(false);
-  expect(isAllowed({ database: "acme" }, "databases", { ...statements(own), endpoint: "catalog", format: null })).toBe(
-    false,
-  );
+  expect(isAllowed({ database: "acme" }, "databases", { ...statements(own), kind: kinds.catalog })).toBe(false);
   expect(
     isAllowed({ database: "acme" }, "backup", { format: "binary", vacuum: false, tables: [], noleader: false }),
   ).toBe(false);
@@ -36,8 +34,8 @@ test("the leader allows a token with table rules only the calls that enforce the
   for (const name of ["restricted", "statements", "pipeline", "databases", "once"] as const) {
     expect(isAllowed({ tableRules }, name, args)).toBe(true);
     expect(isAllowed({ tableRules, database: "acme" }, name, args)).toBe(false);
-    for (const endpoint of ["load", "catalog"] as const)
-      expect(isAllowed({ tableRules }, name, { ...args, endpoint })).toBe(false);
+    for (const kind of [kinds.load.text, kinds.catalog])
+      expect(isAllowed({ tableRules }, name, { ...args, kind })).toBe(false);
   }
   expect(isAllowed({ tableRules }, "import", args)).toBe(false);
   expect(isAllowed({ tableRules }, "load", {})).toBe(false);

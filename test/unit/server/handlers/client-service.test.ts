@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { ClientService } from "../../../../src/core/server/handlers/client-service.ts";
 import type { StatusSources } from "../../../../src/core/server/handlers/status-report.ts";
 import type { StatementCall } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
 const requestOptions = {
@@ -16,7 +17,7 @@ const requestOptions = {
 
 function callOf(baton: string): StatementCall {
   const body = JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql: "COMMIT" } }] });
-  return { endpoint: "request", format: "pipeline", body: new TextEncoder().encode(body), requestOptions };
+  return { kind: kinds.request.pipeline, body: new TextEncoder().encode(body), requestOptions };
 }
 
 test('a node that is still starting rejects a malformed Hrana baton with 400, but reports "not open" for a valid one', async () => {

@@ -3,6 +3,7 @@ import { createCommitRing, ringEnd, writeCommit } from "../../../../src/core/ser
 import { readsCell } from "../../../../src/core/server/serving/messages.ts";
 import { ThreadReads } from "../../../../src/core/server/serving/thread-reads.ts";
 import type { ReadLevel } from "../../../../src/core/service/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { createCells, noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { WatchedClock } from "../../storage/work/watched-clock.ts";
@@ -38,13 +39,10 @@ function begin(level: ReadLevel = "weak", freshnessMs = 0): { value: unknown } {
   const read: { value: unknown } = { value: "waits" };
   const limits = { timeoutMs: 1_000, linearizableTimeoutMs: 1_000, redirect: false };
   const requestOptions = { options: plainOptions, level, freshnessMs, freshnessStrict: false, ...limits };
-  reads.add(
-    { endpoint: "query", format: "text", body: new TextEncoder().encode("SELECT x FROM t"), requestOptions },
-    (reply) => {
-      read.value =
-        reply?.type === "json" ? JSON.parse(new TextDecoder().decode(reply.body)).results[0].values[0][0] : "to main";
-    },
-  );
+  reads.add({ kind: kinds.query.text, body: new TextEncoder().encode("SELECT x FROM t"), requestOptions }, (reply) => {
+    read.value =
+      reply?.type === "json" ? JSON.parse(new TextDecoder().decode(reply.body)).results[0].values[0][0] : "to main";
+  });
   return read;
 }
 

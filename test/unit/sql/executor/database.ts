@@ -1,12 +1,12 @@
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import type { BodyFormat, StatementEndpoint } from "../../../../src/core/sql/kinds/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { type ParsedBody, parseBody } from "../../../../src/core/sql/request/mod.ts";
 import {
-  type BodyFormat,
   type GroupRunResult,
   plainOptions,
   type ReadRun,
   type RunLimit,
-  type StatementEndpoint,
   type StatementOptions,
   type StopReason,
   type TransactionScope,
@@ -104,7 +104,7 @@ export class TestDatabase {
 
   run(endpoint: StatementEndpoint, body: ParsedBody, options: Options, surroundings: TransactionScope): GroupRunResult {
     return this.writes.runWrite(
-      endpoint,
+      kinds[endpoint].text,
       body,
       { ...plainOptions, errors: "v1", ...options },
       surroundings,
@@ -113,7 +113,12 @@ export class TestDatabase {
   }
 
   startRead(endpoint: "query" | "request", body: ParsedBody, options: Options = {}): ReadRun | "not-read-only" {
-    const run = this.reads.startRead(endpoint, body, { ...plainOptions, errors: "v1", ...options }, this.#limit());
+    const run = this.reads.startRead(
+      kinds[endpoint].text,
+      body,
+      { ...plainOptions, errors: "v1", ...options },
+      this.#limit(),
+    );
     return "to" in run ? "not-read-only" : run;
   }
 

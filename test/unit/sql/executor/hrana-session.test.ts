@@ -2,14 +2,10 @@ import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { encodeContinuation, failed } from "../../../../src/core/base/mod.ts";
 import { HranaSession, RunContext, type SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import type { ClientSqlKind } from "../../../../src/core/sql/kinds/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
-import {
-  type BodyFormat,
-  leftOpenError,
-  plainOptions,
-  type RunLimit,
-  type StatementEndpoint,
-} from "../../../../src/core/sql/results/mod.ts";
+import { leftOpenError, plainOptions, type RunLimit } from "../../../../src/core/sql/results/mod.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
 import { run as runSql } from "../sqlite/sqlite-fixture.ts";
 import { startSqlite, TestClock, TestDatabase } from "./database.ts";
@@ -55,26 +51,26 @@ class Client {
   send(statements: readonly string[], args: readonly object[] = []): string {
     const steps = statements.map((sql) => ({ stmt: { sql, args } }));
     const body = encoder.encode(JSON.stringify({ requests: [{ type: "batch", batch: { steps } }] }));
-    return this.#run("request", "pipeline", body);
+    return this.#run(kinds.request.pipeline, body);
   }
 
   /** Closes the stream while SQLite has no memory for any statement of our own. */
   closeStreamWithoutMemory(): string {
     vi.spyOn(this.#context.connection, "run").mockReturnValue(failed({ code: 7, message: "out of memory" }));
-    return this.#run("request", "pipeline", encoder.encode('{"requests":[{"type":"close"}]}'));
+    return this.#run(kinds.request.pipeline, encoder.encode('{"requests":[{"type":"close"}]}'));
   }
 
   /** Sends a request of rqlite's API. */
   call(endpoint: "execute" | "query" | "request", statements: readonly unknown[]): string {
     const body = encoder.encode(JSON.stringify(statements));
-    return this.#run(endpoint, "transaction", encodeContinuation({ baton: "baton", format: "json", body }));
+    return this.#run(kinds[endpoint].transaction, encodeContinuation({ baton: "baton", format: "json", body }));
   }
 
-  #run(endpoint: StatementEndpoint, format: BodyFormat, body: Uint8Array<ArrayBuffer>): string {
+  #run(kind: ClientSqlKind, body: Uint8Array<ArrayBuffer>): string {
     const { commitsOnce, mayMove, restingBaton } = this;
     const open = { baton: "next", nextBaton: "another" };
     const batons = restingBaton === null ? open : { ...open, restingBaton };
-    const request = { endpoint, format, body, options: plainOptions, commitsOnce, mayMove, ...batons };
+    const request = { kind, body, options: plainOptions, commitsOnce, mayMove, ...batons };
     let step: SessionStep = this.#session.begin(request, this.hasLock, this.limit);
     // The session releases the lock when a transaction ends, and acquires it again for the next one.
     while (step.type === "commit" || step.type === "snapshot" || (step.type === "lock" && this.hasLock)) {

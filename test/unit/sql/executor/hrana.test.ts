@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { plainMessage } from "../../../../src/core/base/mod.ts";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { type ParsedBody, parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { pragmaRules } from "../../../../src/core/sql/sqlite/pragma-rules.ts";
@@ -497,7 +498,7 @@ test("a row that exceeds the memory limit fails its step, and the Hrana cursor c
     { stmt: { sql: "SELECT 2" }, condition: { type: "error", step: 0 } },
   ];
   const body = bodyOf({ batch: { steps } }, "cursor");
-  const read = runner.startRead("request", body, plainOptions, { stopReason: () => null });
+  const read = runner.startRead(kinds.request.json, body, plainOptions, { stopReason: () => null });
   const step = "to" in read ? null : read.next(5_000);
   const lines = step?.type === "json" ? new TextDecoder().decode(step.body).trimEnd().split("\n") : [];
   const seen = lines.map((line) => JSON.parse(line)).map(({ type, error }) => error?.code ?? type);

@@ -1,6 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { analyse, HranaSession, RunContext, StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import type { BodyFormat } from "../../../../src/core/sql/kinds/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import {
   joinBatch,
   type ParsedBody,
@@ -8,7 +10,7 @@ import {
   parseHrana,
   refusedBody,
 } from "../../../../src/core/sql/request/mod.ts";
-import { type BodyFormat, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SharedMemory } from "../../../../src/core/sql/sqlite/mod.ts";
 import { anyCharacter } from "../../../support/characters.ts";
 import { watchCollections } from "../../../support/collected.ts";
@@ -226,8 +228,7 @@ test.each([
   );
   const requests = ["BEGIN", sql, "CREATE TABLE t(x)"].map((text) => ({ type: "execute", stmt: { sql: text } }));
   const requestOptions = {
-    endpoint: "request",
-    format: "pipeline",
+    kind: kinds.request.pipeline,
     options: plainOptions,
     baton: "",
     nextBaton: "",
@@ -250,7 +251,9 @@ test("a write that throws an exception releases the memory of its response", () 
     return null;
   };
   const body = bodyOf(["SELECT zeroblob(900000)", "SELECT 1"]);
-  expect(() => database.writes.runWrite("request", body, plainOptions, "alone", { stopReason })).toThrow("crashed");
+  expect(() => database.writes.runWrite(kinds.request.json, body, plainOptions, "alone", { stopReason })).toThrow(
+    "crashed",
+  );
   expect(takenBytes).toBe(0);
   database.close();
 });
@@ -282,7 +285,7 @@ test("a response stays valid JSON when a statement fails after the result limit 
   const runner = new StatementRunner(database.writer, database.clock, 1_000);
   const body = bodyOf([...many(1_000, "SELECT 1"), "SELECT * FROM missing", "x".repeat(3_000_000)]);
   const { results } = JSON.parse(
-    show(runner.runWrite("execute", body, plainOptions, "alone", { stopReason: () => null })),
+    show(runner.runWrite(kinds.execute.json, body, plainOptions, "alone", { stopReason: () => null })),
   );
   const entry = (error: string) => ({ error, error_v2: { message: error, sqlite: { code: 1, extended_code: 1 } } });
   expect(results.slice(-2)).toEqual([entry("no such table: missing"), entry(`near "${"x".repeat(194)}`)]);

@@ -1,6 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { Rng } from "../../../support/rng.ts";
 import { bodyOf, type Options, show, startSqlite, TestDatabase } from "../executor/database.ts";
@@ -58,7 +59,7 @@ test("random untyped columns are encoded identically when streamed, buffered, af
 test("a large BLOB of zeros counts against the result limit as base64, not as an escaped string", () => {
   const runner = new StatementRunner(database.writer, database.clock, 4_000_000);
   const body = bodyOf(["VALUES(x'ff'), (zeroblob(2000000))"]);
-  const answer = runner.runWrite("request", body, plainOptions, "alone", { stopReason: () => null });
+  const answer = runner.runWrite(kinds.request.json, body, plainOptions, "alone", { stopReason: () => null });
   const [result] = JSON.parse(show(answer)).results;
   expect([result.error, result.types, result.values?.[1][0].length]).toEqual([undefined, ["blob"], 2_666_668]);
 });

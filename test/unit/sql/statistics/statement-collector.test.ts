@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { parseBody, sqlSummary } from "../../../../src/core/sql/request/mod.ts";
 import { asOwnSql, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import {
@@ -59,7 +60,7 @@ class Thread {
   }
 
   run(...statements: string[]): void {
-    this.runner.runWrite("request", bodyOf(statements), plainOptions, "alone", unlimited);
+    this.runner.runWrite(kinds.request.json, bodyOf(statements), plainOptions, "alone", unlimited);
   }
 
   rows(): StatementRow[] {
@@ -164,7 +165,7 @@ test("a full table keeps expensive statements and all sums", () => {
 test("the slow log times all chunks of a result, but not the pauses between them", () => {
   const thread = new Thread();
   thread.stepMs = 4;
-  const run = thread.runner.startRead("query", bodyOf(["SELECT a FROM t"]), plainOptions, unlimited);
+  const run = thread.runner.startRead(kinds.query.json, bodyOf(["SELECT a FROM t"]), plainOptions, unlimited);
   if ("to" in run) throw new Error("expected a read");
   for (let chunks = 0; chunks < 10 && thread.lines.length === 0; chunks++) {
     run.next(1);

@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, joinBatch, listedDatabase, listQuery } from "../../../../src/core/sql/request/mod.ts";
 import { vacuumRefusal } from "../../../../src/core/storage/databases/mod.ts";
 import { ownSqlite, sqlite } from "../writer/group-fixture.ts";
@@ -286,7 +287,7 @@ test("queued writes to a corrupt named database fail and are not retried", async
   filled("a", 2);
   damageFirstPage("a");
   const body = joinBatch([1, 2].map((rows) => new TextEncoder().encode(JSON.stringify([fill(rows)]))));
-  const [result] = engine.runRequests([{ ...engine.request(ask("a")), endpoint: "execute", format: "batch", body }]);
+  const [result] = engine.runRequests([{ ...engine.request(ask("a")), kind: kinds.execute.batch, body }]);
   const faults = result?.type === "json" && result.failure === null ? decodeErrors(result.body) : null;
   expect([...(faults ?? [])]).toEqual([[expect.stringContaining("page 1 is damaged"), [0, 1]]]);
 });

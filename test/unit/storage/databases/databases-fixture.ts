@@ -1,4 +1,5 @@
 import { present, term } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import type { DatabaseCommand } from "../../../../src/core/sql/request/mod.ts";
 import type { Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { DatabaseRows } from "../../../../src/core/storage/databases/mod.ts";
@@ -8,7 +9,7 @@ import { type Ask, GroupEngine, resultText } from "../writer/group-fixture.ts";
 /** A writer with named databases. */
 export class DatabasesEngine extends GroupEngine {
   commandRequest(command: DatabaseCommand): WorkRequest {
-    return { ...this.request({ sql: JSON.stringify(command) }), endpoint: "catalog", format: null };
+    return { ...this.request({ sql: JSON.stringify(command) }), kind: kinds.catalog };
   }
 
   /** Runs the catalog commands as one group. Returns the last response. */

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../../src/core/base/mod.ts";
 import { CommitPieces } from "../../../../src/core/requests/local/commit-pieces.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { DatabaseRows, pagesOf } from "../../../../src/core/storage/databases/mod.ts";
 import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import type { NamedPiece } from "../../../../src/core/storage/work/mod.ts";
@@ -50,8 +51,7 @@ async function prepare() {
   const take = (body: NamedPiece): boolean => {
     const request = {
       ...engine.request({ sql: "", options: { database: "a" } }),
-      endpoint: "commit",
-      format: null,
+      kind: kinds.commit,
       body,
     } as const;
     return engine.runRequests([request]).map(resultText).join() === "{}";

@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
@@ -81,7 +82,7 @@ test("a named database's timeout applies to each queued write, and the rest of a
   engine.command({ type: "change", name: "a", limits: { timeoutMs: 0.05 } });
   const writes = Array.from({ length: 100 }, (_, at) => encode(`["INSERT INTO t VALUES(${at})"]`));
   const request = { ...engine.request({ sql: [], options: { database: "a" } }), body: joinBatch(writes) };
-  const [result] = engine.runRequests([{ ...request, format: "batch" }]);
+  const [result] = engine.runRequests([{ ...request, kind: kinds.execute.batch }]);
   const faults = result?.type === "json" ? decodeErrors(result.body) : null;
   expect([...(faults?.keys() ?? [])]).toEqual([notBegun]);
   expect(counts()).toEqual([faults?.get(notBegun)?.[0], 0, 0]);
@@ -94,7 +95,7 @@ test("a SQL error can't imitate the marker for a queued write that never started
   );
   const request = engine.request({ sql: [], options: { database: "a" } });
   const [result] = engine.runRequests([
-    { ...request, format: "batch", body: joinBatch([encode('["INSERT INTO t VALUES(1)"]')]) },
+    { ...request, kind: kinds.execute.batch, body: joinBatch([encode('["INSERT INTO t VALUES(1)"]')]) },
   ]);
   const faults = result?.type === "json" ? decodeErrors(result.body) : null;
   expect([faults?.size, faults?.has(notBegun), counts()]).toEqual([1, false, [1, 0, 0]]);

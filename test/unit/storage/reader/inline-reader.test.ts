@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { wholeSchema } from "../../../../src/core/sql/words/mod.ts";
 import type { InlineReader, InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import { noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
@@ -359,7 +360,7 @@ test("a main-thread transaction can still move to a worker if its deadline passe
   const send = (sql: string) => {
     const { cancelToken, options } = node.request({ sql: [] });
     const body = new TextEncoder().encode(JSON.stringify({ requests: [{ type: "execute", stmt: { sql } }] }));
-    const request = { endpoint: "request", format: "pipeline", body, options, baton: "a", nextBaton: "b" } as const;
+    const request = { kind: kinds.request.pipeline, body, options, baton: "a", nextBaton: "b" } as const;
     return quick.sessions.receive(1, node.committed, {
       type: "run",
       request,

@@ -1,5 +1,6 @@
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { SessionCommand, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import type { Reader, SmallNode } from "../workers/small-node.ts";
@@ -36,8 +37,7 @@ export class SessionClient {
     const body = new TextEncoder().encode(JSON.stringify({ requests: [{ type: "batch", batch: { steps } }] }));
     const batons = { baton: "next", nextBaton: "another", restingBaton: "rest" };
     const request = {
-      endpoint: "request",
-      format: "pipeline",
+      kind: kinds.request.pipeline,
       body,
       options: { ...plainOptions, ...this.#choice },
       ...batons,

@@ -1,6 +1,7 @@
 /** A reader pool with fake threads, a manually advanced clock, and a record of all its events. */
 import { isBytes, logIndex, memorySizes, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
 import type { WorkerEvents } from "../../../../src/core/ports/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
@@ -270,8 +271,7 @@ export class PoolHarness {
     const id = requestId(++this.#lastRequest);
     const read = new ReadDouble(id, cancelToken, {
       id,
-      endpoint: "query",
-      format: "json",
+      kind: kinds.query.json,
       body: text("[]"),
       options: database === undefined ? plainOptions : { ...plainOptions, database },
       cancelToken,

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { AssertionError, logIndex } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape } from "../../../../src/core/storage/pages/mod.ts";
 import type { InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
@@ -15,7 +16,7 @@ const baseAt = (index: number): BaseShape => ({
   pageSize: 4096,
   pageCount: 2,
 });
-const work: InlineRequest = { endpoint: "query", format: "json", body: new Uint8Array(2), options: plainOptions };
+const work: InlineRequest = { kind: kinds.query.json, body: new Uint8Array(2), options: plainOptions };
 
 /** Short reads over a fake reader. `end` sets the outcome of each read, and `tookMs` its duration. */
 class Simulation implements InlineReadWorker {

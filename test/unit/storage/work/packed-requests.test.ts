@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, requestId } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { StatementRequest } from "../../../../src/core/storage/work/mod.ts";
 import { packRequests, unpackRequests } from "../../../../src/core/storage/work/packed-requests.ts";
@@ -21,8 +22,7 @@ const options = [0, 250].map((dbTimeoutMs) => ({
 
 const request: fc.Arbitrary<StatementRequest> = fc.record({
   id: fc.nat().map(requestId),
-  endpoint: fc.constantFrom("execute", "query", "request", "load", "analyse"),
-  format: fc.constantFrom("json", "text"),
+  kind: fc.constantFrom(...Object.values(kinds.request), kinds.load.text, kinds.analyse.json, kinds.watch),
   body: fc
     .oneof(fc.uint8Array({ maxLength: 40 }), fc.constant(new Uint8Array(64 * 1024).fill(7)))
     .map((bytes) => bytes.slice()),
@@ -51,8 +51,7 @@ test("packing requests for a worker thread preserves them and deduplicates their
 test("packing requests for a worker thread copies small bodies and transfers large ones", () => {
   const base = {
     id: requestId(1),
-    endpoint: "execute",
-    format: "json",
+    kind: kinds.execute.json,
     cancelToken: { slot: 0, key: 1 },
     forwardId: null,
   } as const;
@@ -82,8 +81,7 @@ test("packing a commit for a worker thread transfers its large arrays and copies
     }) as const;
   const head = {
     id: requestId(1),
-    endpoint: "commit",
-    format: null,
+    kind: kinds.commit,
     options: plainOptions,
     cancelToken: { slot: 0, key: 1 },
     forwardId: 5n,

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { logIndex, requestId } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { MemoryStore } from "../../sql/sqlite/memory-store.ts";
@@ -178,7 +179,7 @@ describe("a reader thread", () => {
       { ...node.request(query()), body: new TextEncoder().encode("{") },
       node.request({ ...query("SELECT 3"), options: { dbTimeoutMs: 1e-6 } }),
       node.request(query("INSERT INTO t VALUES(1)")),
-      { ...node.request(query("INSERT INTO t VALUES(1)")), endpoint: "analyse" as const },
+      { ...node.request(query("INSERT INTO t VALUES(1)")), kind: kinds.analyse.json },
       node.request(query("PRAGMA query_only=0")),
     ];
     const results = await node.read(reader, requests);

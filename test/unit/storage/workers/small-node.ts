@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { type LogIndex, logIndex, type RequestId, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Files } from "../../../../src/core/ports/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import type { DatabaseCommand } from "../../../../src/core/sql/request/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape, EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
@@ -149,8 +150,7 @@ export class SmallNode {
     const isText = typeof sql === "string";
     return {
       id: requestId(number),
-      endpoint,
-      format: isText ? "text" : "json",
+      kind: isText || endpoint === "load" ? kinds[endpoint].text : kinds[endpoint].json,
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
       options: { ...plainOptions, errors: "v1", ...options },
       cancelToken: cell,
@@ -171,8 +171,7 @@ export class SmallNode {
     return this.#write(
       orders.map((command) => ({
         ...this.request({ sql: JSON.stringify(command) }),
-        endpoint: "catalog",
-        format: null,
+        kind: kinds.catalog,
       })),
     );
   }
@@ -181,9 +180,9 @@ export class SmallNode {
   async commit(body: CommitWork["body"], options: DatabaseChoice = {}): Promise<UnpackedResult | undefined> {
     const gone = this.request({ sql: ["DROP TABLE everything"] });
     this.stopRequest(gone);
-    const head = { ...this.request({ sql: [], options }), format: null };
+    const head = this.request({ sql: [], options });
     const commit: WorkRequest =
-      body instanceof Uint8Array ? { ...head, endpoint: "record", body } : { ...head, endpoint: "commit", body };
+      body instanceof Uint8Array ? { ...head, kind: kinds.record, body } : { ...head, kind: kinds.commit, body };
     const results = await this.#write([gone, commit]);
     return results[1];
   }

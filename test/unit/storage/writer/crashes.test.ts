@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { entropy, wasm } from "../workers/worker-double.ts";
@@ -56,7 +57,7 @@ describe("SQLite crashes during a group commit", () => {
   test("a SQLite crash in a batch of queued writes fails only the write that caused it", () => {
     const bodies = ["1", "crash_sqlite()", "2"].map((value) => [`INSERT INTO t VALUES(${value})`]);
     const body = joinBatch(bodies.map((one) => new TextEncoder().encode(JSON.stringify(one))));
-    const [result] = engine.runRequests([{ ...engine.request(insert("0")), format: "batch", body }]);
+    const [result] = engine.runRequests([{ ...engine.request(insert("0")), kind: kinds.execute.batch, body }]);
     const faults = result?.type === "json" ? decodeErrors(result.body) : null;
     expect([...(faults?.values() ?? [])]).toEqual([[1]]);
     expect(values()).toContain('"1,2"');

@@ -1,5 +1,6 @@
 import { createHasher, memorySizes, present, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Clock } from "../../../../src/core/ports/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions, type StatementOptions, type StopReason } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SqlConnection, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
@@ -99,8 +100,7 @@ export class GroupEngine {
     const isText = typeof sql === "string";
     return {
       id: requestId(number),
-      endpoint,
-      format: isText ? "text" : "json",
+      kind: isText || endpoint === "load" ? kinds[endpoint].text : kinds[endpoint].json,
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
       options: { ...plainOptions, errors: "v1", ...options },
       cancelToken: cell,
@@ -125,18 +125,17 @@ export class GroupEngine {
 
   /** Runs a request alone, without the group runner, as for a single client. */
   runAlone(ask: Ask): string {
-    const { endpoint, format, body, options } = this.request(ask);
-    const parsed = parseBody(format, body);
-    if (!parsed.ok || endpoint === "analyse" || endpoint === "check" || endpoint === "watch")
-      throw new Error("the test's request is sound");
+    const { kind, body, options } = this.request(ask);
+    const parsed = parseBody(kind.format, body);
+    if (!parsed.ok) throw new Error("the test's request is sound");
     const beganMs = clock.monotonicMs();
     const { dbTimeoutMs } = options;
     const due = (): StopReason | null =>
       dbTimeoutMs > 0 && clock.monotonicMs() - beganMs >= dbTimeoutMs ? "timeout" : null;
     const counters = this.connection.counters();
-    const outcome = this.writer.runner.runWrite(endpoint, parsed.value, options, "alone", { stopReason: due });
+    const outcome = this.writer.runner.runWrite(kind, parsed.value, options, "alone", { stopReason: due });
     if (outcome.type === "done") this.storage.appendPending(term(1), noReplies);
-    else if (outcome.type === "undone" && endpoint === "load") {
+    else if (outcome.type === "undone" && kind.isLoad) {
       this.connection.resetState();
       this.storage.discardPending();
       this.writer.close(counters);

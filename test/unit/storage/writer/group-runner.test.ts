@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseTableRules } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { mayBeShortWrite } from "../../../../src/core/storage/work/mod.ts";
 import { GroupEngine, resultText, sqlite } from "./group-fixture.ts";
@@ -83,7 +84,11 @@ describe("malformed requests and timeouts in a group commit", () => {
       engine.run({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY)"] });
       const bodies = [[insert(2)], [insert(3), sql], [insert(4)], ["nonsense"]];
       const body = joinBatch(bodies.map((one) => new TextEncoder().encode(JSON.stringify(one))));
-      const batch = { ...engine.request({ sql: [], options: { transaction } }), format: "batch", body } as const;
+      const batch = {
+        ...engine.request({ sql: [], options: { transaction } }),
+        kind: kinds.execute.batch,
+        body,
+      } as const;
       const results = engine.runRequests([
         engine.request({ sql: [insert(1)] }),
         batch,
@@ -108,7 +113,7 @@ describe("malformed requests and timeouts in a group commit", () => {
     engine.run({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY)"] });
     const stuck = Array.from({ length: 30 }, () => [`${endless} SELECT count(*) FROM c`]);
     const body = joinBatch([...stuck, [insert(1)]].map((one) => new TextEncoder().encode(JSON.stringify(one))));
-    engine.runRequests([{ ...engine.request({ sql: [] }), format: "batch", body }]);
+    engine.runRequests([{ ...engine.request({ sql: [] }), kind: kinds.execute.batch, body }]);
     expect(ids(engine)).toBe("1");
     // 5 s in the group, then 30, 15, 7.5 … and one second for each of the rest.
     expect(timeMs).toBeLessThan(100_000);
@@ -165,7 +170,7 @@ describe("malformed requests and timeouts in a group commit", () => {
     const sqls = ["INSERT INTO u(rowid) VALUES(50)", next, "DELETE FROM t", insert(7), next];
     const request = engine.request({ sql: [], options: { parts: [{}, limited, limited, { refusal: "denied" }, {}] } });
     const body = joinBatch(sqls.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
-    const [errors = ""] = engine.runRequests([{ ...request, format: "batch", body }]).map(resultText);
+    const [errors = ""] = engine.runRequests([{ ...request, kind: kinds.execute.batch, body }]).map(resultText);
     expect(JSON.parse(errors)).toEqual([
       [expect.stringContaining("not authorized"), [2]],
       ["denied", [3]],

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createHasher, logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { Entropy } from "../../../../src/core/ports/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { verifyWireEntry } from "../../../../src/core/storage/log/mod.ts";
 import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
@@ -160,7 +161,7 @@ describe("the main-thread writer", () => {
     const body = new TextEncoder().encode(
       JSON.stringify({ stmt: { sql: "INSERT INTO t(name) VALUES('here') RETURNING id" } }),
     );
-    const single = { ...node.request({ endpoint: "request", sql: [] }), format: "single" as const, body };
+    const single = { ...node.request({ endpoint: "request", sql: [] }), kind: kinds.request.single, body };
     await during(() => {
       expect(
         run(insert("a"), insert("here"), { sql: ["INSERT OR FAIL INTO t(name) VALUES('b'), ('here'), ('c')"] }),

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { decodeReplies, type EntryReplies, loadRecordOf } from "../../../../src/core/storage/log/mod.ts";
 import { type FromEngine, packRequests, unpackResults } from "../../../../src/core/storage/work/mod.ts";
@@ -63,7 +64,7 @@ describe("replies stored in a group commit's log entries", () => {
     const body = joinBatch(
       [["INSERT INTO t VALUES(1)"], ...bodies].map((one) => new TextEncoder().encode(JSON.stringify(one))),
     );
-    const request = { ...engine.request(insert(5n, 1)), format: "batch", body } as const;
+    const request = { ...engine.request(insert(5n, 1)), kind: kinds.execute.batch, body } as const;
     const { answers, results } = engine.runGroup([request]);
     const [result] = unpackResults(results);
     expect(result?.type === "json" && decodeErrors(result.body)?.size).toBe(64);

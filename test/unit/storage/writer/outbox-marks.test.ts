@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeOutboxAnswer, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { idempotencyKeyOf, type OutboxBatch } from "../../../../src/core/sql/results/mod.ts";
 import { GroupEngine, ownSqlite, resultText } from "./group-fixture.ts";
@@ -26,7 +27,7 @@ async function start() {
     } as const;
     const request = engine.request({ sql: [], options: { transaction: true, outbox } });
     const body = joinBatch(writes.map((write) => new TextEncoder().encode(JSON.stringify([write].flat()))));
-    const [text = ""] = engine.runRequests([{ ...request, format: "batch", body }]).map(resultText);
+    const [text = ""] = engine.runRequests([{ ...request, kind: kinds.execute.batch, body }]).map(resultText);
     return decodeOutboxAnswer(new TextEncoder().encode(text)) ?? expect.fail(text);
   };
   const value = (sql: string) => JSON.parse(engine.rows(sql)).results[0].values[0][0];

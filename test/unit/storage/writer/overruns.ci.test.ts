@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { unpackResults } from "../../../../src/core/storage/work/mod.ts";
@@ -60,7 +61,7 @@ test("queued writes behind a timed-out write are deferred to the next batch", as
   const engine = await start();
   const writes = ["INSERT INTO t VALUES(1)", stuck, stuck, "INSERT INTO t VALUES(2)"];
   const body = joinBatch(writes.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
-  const [result] = engine.runRequests([{ ...engine.request(ask("slow")), endpoint: "execute", format: "batch", body }]);
+  const [result] = engine.runRequests([{ ...engine.request(ask("slow")), kind: kinds.execute.batch, body }]);
   expect(result?.type === "json" && [...(decodeErrors(result.body) ?? [])]).toEqual([
     [expect.stringContaining("execute timeout"), [1]],
     [notBegun, [2, 3]],
@@ -73,7 +74,7 @@ test("once a statement exceeds its database's timeout, later statements of its l
   const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) INSERT INTO t SELECT max(i) FROM c";
   const requests = [endless, stuckQueries.preparing].map((sql) => ({ type: "execute", stmt: { sql } }));
   const body = new TextEncoder().encode(JSON.stringify({ requests }));
-  const { results } = engine.runGroup([{ ...engine.request(ask("slow")), format: "pipeline", body }]);
+  const { results } = engine.runGroup([{ ...engine.request(ask("slow")), kind: kinds.request.pipeline, body }]);
   expect(unpackResults(results).map(resultText)).toEqual([expect.stringContaining("timeout_ms has passed")]);
   // The writer's clock counts checks, not real time.
   expect(results.uses?.[0]?.ms).toBeLessThan(300);
