@@ -9,7 +9,7 @@ import type {
   Snapshots,
   WatchCall,
 } from "../service/mod.ts";
-import { textReply } from "../sql/results/mod.ts";
+import { textReply, withTimeout } from "../sql/results/mod.ts";
 import { ChangedPages } from "./changed-pages.ts";
 import type { EventStream } from "./event-stream.ts";
 import type { EventStreams } from "./event-streams.ts";
@@ -71,7 +71,7 @@ export class LiveQueries {
 
   /** Resolves once every query has a result. Refuses statements that are not queries. */
   async watch(call: WatchCall, connection: ConnectionInfo): Promise<EventsReply> {
-    const { database } = call.options;
+    const { database } = call.options.target;
     const refusal = this.#streams.refusal(database) ?? (this.#isFullFor(database ?? null) ? "busy" : null);
     if (refusal !== null) return this.#streams.refuse(call.format, refusal);
     this.#follow();
@@ -100,10 +100,16 @@ export class LiveQueries {
   }
 
   #query(sql: string, options: RequestOptions["options"]): LiveQuery {
-    const key = JSON.stringify([sql, { ...options, dbTimeoutMs: 0 }]);
+    const { transaction, output, target, local } = options;
+    const key = JSON.stringify([sql, transaction, Object.values(output), Object.values(target), local.settings]);
     const known = this.#queries.get(key);
     if (known !== undefined) return known;
-    const query = new LiveQuery(sql, options, this.#ports.hasher, new Reservation(this.#memory, options.database));
+    const query = new LiveQuery(
+      sql,
+      options,
+      this.#ports.hasher,
+      new Reservation(this.#memory, options.target.database),
+    );
     this.#queries.set(key, query);
     return query;
   }
@@ -194,7 +200,7 @@ export class LiveQueries {
     this.#runs++;
     for (const query of queries) query.isRunning = true;
     const texts = queries.map(({ sql }) => sql);
-    const outcome = await this.#node.reads.run(texts, { ...options, dbTimeoutMs: runMsMax });
+    const outcome = await this.#node.reads.run(texts, withTimeout(options, runMsMax));
     this.#runs--;
     const nowMs = this.#ports.clock.monotonicMs();
     if (outcome === protocolTexts.ended) {

@@ -45,7 +45,14 @@ import type {
 } from "../service/mod.ts";
 import { kinds } from "../sql/kinds/mod.ts";
 import type { ClientCommand, LeaseRequest } from "../sql/request/mod.ts";
-import { choiceOf, idempotencyKeyOf, liftedTimeoutMs, plainOptions, withKey } from "../sql/results/mod.ts";
+import {
+  idempotencyKeyOf,
+  liftedTimeoutMs,
+  optionsOf,
+  plainOptions,
+  withKey,
+  withTimeout,
+} from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
@@ -80,7 +87,7 @@ const requestOptions: RequestOptions = Object.freeze({
 const withLiftedTimeout = (given: RequestOptions): RequestOptions => ({
   ...given,
   timeoutMs: 600_000,
-  options: { ...given.options, dbTimeoutMs: liftedTimeoutMs },
+  options: withTimeout(given.options, liftedTimeoutMs),
 });
 /** The minimum interval between two runs of a live query, the same as over HTTP. */
 const liveIntervalMs = 100;
@@ -156,7 +163,7 @@ export class NodeTransport implements Transport {
     this.#root = named?.root ?? this;
     this.#name = named?.name ?? null;
     this.consistency = consistency;
-    const options = named === null ? plainOptions : { ...plainOptions, database: named.name };
+    const options = named === null ? plainOptions : optionsOf({ database: named.name });
     this.#requestOptions = { ...requestOptions, ...consistency, options };
     this.#subscriptions = named === null ? new Set() : named.root.#subscriptions;
     if (named !== null) return;
@@ -233,7 +240,7 @@ export class NodeTransport implements Transport {
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
     const { options, timeoutMs } = this.#requestOptions;
     const submit = () =>
-      this.#node.current.service.lease({ request, timeoutMs, ...choiceOf(options) }, this.#callerUntil(signal));
+      this.#node.current.service.lease({ request, timeoutMs, ...options.target }, this.#callerUntil(signal));
     const reply = await this.#whenServing(signal, submit);
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
@@ -344,7 +351,7 @@ export class NodeTransport implements Transport {
       return service.changes(
         {
           ...call,
-          ...choiceOf(this.#requestOptions.options),
+          ...this.#requestOptions.options.target,
           since,
           tables: source.tables,
           rowIdsOnly: false,
@@ -353,7 +360,8 @@ export class NodeTransport implements Transport {
         this.#callerUntil(null),
       );
     }
-    const options = { ...this.#requestOptions.options, exact: true, isStrict: true, settings: source.settings };
+    const { target } = this.#requestOptions.options;
+    const options = optionsOf({ ...target, exact: true, isStrict: true, settings: source.settings });
     const pace = { intervalMs: liveIntervalMs, refreshMs: null };
     return service.watch(
       { ...call, ...pace, queries: [source.sql], options, hasPositions: true, patch: false },

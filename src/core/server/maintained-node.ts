@@ -3,7 +3,7 @@ import type { NodeHost } from "../cluster/host/mod.ts";
 import { type LocalOperations, localSql } from "../requests/local/mod.ts";
 import { housekeeper, internalOptions, type OwnFailure, type RequestOptions } from "../service/mod.ts";
 import { listedDatabase, listQuery } from "../sql/request/mod.ts";
-import { liftedTimeoutMs, plainOptions } from "../sql/results/mod.ts";
+import { liftedTimeoutMs, optionsOf } from "../sql/results/mod.ts";
 import type { MaintainedNode } from "./maintenance.ts";
 
 /** Adapts the node to the interface that `Maintenance` needs. */
@@ -28,7 +28,7 @@ export function maintained(host: NodeHost, local: LocalOperations, signal: Abort
 /** `-db-timeout` is not meant for a VACUUM. A tenant keeps its limits, because others wait for it. */
 function optionsFor(database?: string): RequestOptions {
   const own = database === undefined ? { dbTimeoutMs: liftedTimeoutMs } : { database, isConfined: true };
-  return internalOptions("weak", { ...plainOptions, ...own });
+  return internalOptions("weak", optionsOf(own));
 }
 
 async function faultOf(work: Promise<Outcome<unknown, OwnFailure>>): Promise<string | null> {

@@ -143,7 +143,7 @@ export class OwnSql {
 
   /** Runs `refreshStatistics` in the database that the options name, and returns its number of tables. */
   optimize(requestOptions: RequestOptions): Result<number> {
-    const kind = requestOptions.options.database === undefined ? "default" : "named";
+    const kind = requestOptions.options.target.database === undefined ? "default" : "named";
     return this.#updateStatistics(requestOptions, (db) => refreshStatistics(db, kind));
   }
 

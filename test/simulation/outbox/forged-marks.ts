@@ -28,7 +28,7 @@ export async function forgeMarks(liar: Liar, victim: SimulatedNode): Promise<voi
       target: source.target.type === "named" ? source.target : { type: "default" },
     };
     const ofMember = present(outboxStatements(delivery, { database: null, secretHash: "" }), "it is for any database");
-    const { file } = present(ofMember.requestOptions.options.outbox, "it is a batch of an outbox");
+    const { file } = present(ofMember.requestOptions.options.once.outbox, "it is a batch of an outbox");
     await liar.call({ name: "outbox", args: writeArguments("outbox", ofMember), body }).answer();
     const args = writeArguments("outbox-send", { ...delivery, fileSecret: file });
     await liar.call({ name: "outbox-send", args, body }).answer();

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { logIndex, Prng } from "../../../src/core/base/mod.ts";
-import { plainOptions } from "../../../src/core/sql/results/mod.ts";
+import { optionsOf } from "../../../src/core/sql/results/mod.ts";
 import { makeImage } from "../storage/background/image-fixture.ts";
 import { sqlite } from "../storage/writer/group-fixture.ts";
 import { type Client, type SentEvent, WatchedNode } from "./watched-node.ts";
@@ -194,7 +194,7 @@ describe("a live query client", () => {
   test("a live query with rows_max is truncated separately from an unlimited one, and is resent when rows are first omitted", async () => {
     await node.commit("INSERT INTO foo VALUES(1, 'fiona')");
     const whole = await watch(["SELECT * FROM foo"]);
-    const cut = await watch(["SELECT * FROM foo"], { patch: true, options: { ...plainOptions, rowsMax: 1 } });
+    const cut = await watch(["SELECT * FROM foo"], { patch: true, options: optionsOf({ rowsMax: 1 }) });
     await Promise.all([whole.read(), cut.read()]);
     await node.commit("INSERT INTO foo VALUES(2, 'declan')");
     expect(resultsOf(await cut.read(1000))).toEqual([{ ...foo([1, "fiona"]), more: true }]);

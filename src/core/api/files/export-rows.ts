@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/mod.ts";
 import { streamOf } from "../../base/streams/mod.ts";
-import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import { optionsOf } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
 import { csvLine, jsonObjects, type Row } from "../../tabular/writing/mod.ts";
 import { type ApiResponse, contentTypes, type RouteContext, textError } from "../http/mod.ts";
@@ -16,9 +16,9 @@ class QueryError extends Error {}
 function exactly(context: RouteContext): RouteContext {
   const { parameters } = context;
   const { query } = parameters.requestOptions;
-  const { qualifyColumns, rowsMax, dbTimeoutMs } = query.options;
-  const form = { exact: true, errors: "v1", qualifyColumns, rowsMax } as const;
-  const options = { ...plainOptions, ...choiceOf(query.options), ...form, dbTimeoutMs };
+  const { output, target, limits } = query.options;
+  const form = { exact: true, errors: "v1", qualifyColumns: output.qualifyColumns, rowsMax: output.rowsMax } as const;
+  const options = optionsOf({ ...target, ...form, dbTimeoutMs: limits.dbTimeoutMs });
   return {
     ...context,
     parameters: { ...parameters, requestOptions: { ...parameters.requestOptions, query: { ...query, options } } },

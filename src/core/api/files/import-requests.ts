@@ -2,12 +2,11 @@ import { done, failed, freeBytes, joinBytes, type Outcome, plainMessage } from "
 import { type OwnFailure, OwnSql, type RequestOptions } from "../../service/mod.ts";
 import {
   type ChangeCounts,
-  choiceOf,
   finalReport,
   type IdempotencyKey,
   type ImportReport,
   kindOf,
-  plainOptions,
+  optionsOf,
   withKey,
 } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
@@ -174,8 +173,8 @@ export class ImportRequests {
 
   #options(transaction: boolean): RequestOptions {
     const { execute } = this.#context.parameters.requestOptions;
-    const { dbTimeoutMs } = execute.options;
-    const options = { ...plainOptions, ...choiceOf(execute.options), isStrict: true, transaction, dbTimeoutMs };
+    const { dbTimeoutMs } = execute.options.limits;
+    const options = optionsOf({ ...execute.options.target, isStrict: true, transaction, dbTimeoutMs });
     return { ...execute, options, timeoutMs: this.#timeoutMs };
   }
 

@@ -10,6 +10,7 @@ import {
   kindOf,
   type TextReply,
   withKey,
+  withLocal,
 } from "../../sql/results/mod.ts";
 import {
   type ApiResponse,
@@ -150,7 +151,8 @@ export async function submitBody(
     return { status: 200, headers: jsonHeaders, body: new Uint8Array(0) };
   const { query } = parameters.requestOptions;
   // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
-  const options = protobufRows && idempotencyKey === undefined ? { ...query.options, protobufRows } : query.options;
+  const options =
+    protobufRows && idempotencyKey === undefined ? withLocal(query.options, { protobufRows }) : query.options;
   const level = parameters.readLevel;
   // The library relies on this node having caught up after a linearizable read.
   const terms = { ...query, options, level, mayUseLeader: false, redirect: false };

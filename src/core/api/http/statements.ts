@@ -19,14 +19,7 @@ import {
 } from "../../service/mod.ts";
 import type { ClientSqlKind, StatementEndpoint } from "../../sql/kinds/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
-import {
-  choiceOf,
-  type Failure,
-  type IdempotencyKey,
-  plainOptions,
-  unavailable,
-  withKey,
-} from "../../sql/results/mod.ts";
+import { type Failure, type IdempotencyKey, optionsOf, unavailable, withKey } from "../../sql/results/mod.ts";
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
@@ -111,7 +104,7 @@ export function submit(
   const { service, config, parameters, caller } = context;
   const { endpoint, format } = kind;
   const requestOptions = withKey(parameters.requestOptions[endpoint], idempotencyKey);
-  const startedMs = requestOptions.options.timings ? config.clock.monotonicMs() : 0;
+  const startedMs = requestOptions.options.output.timings ? config.clock.monotonicMs() : 0;
   const { baton } = parameters;
   const call: StatementCall =
     baton === null
@@ -199,9 +192,8 @@ async function enqueue(
 ): Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
-  const { options } = parameters.requestOptions.execute;
-  const { transaction, isStrict = false } = options;
-  const call = { body, wait, transaction, isStrict, idempotencyKey, noleader, timeoutMs, ...choiceOf(options) };
+  const { transaction, target } = parameters.requestOptions.execute.options;
+  const call = { body, wait, transaction, idempotencyKey, noleader, timeoutMs, ...target };
   const reply = await service.enqueue(call, caller);
   // Responding between two requests would wake the client for each response, which costs 10 % of the throughput with 64 clients on Node.
   await endOfTurn(config.timers);
@@ -244,7 +236,7 @@ export async function ownQuery(
   { service, parameters, caller }: RouteContext,
 ): Promise<readonly OwnRow[] | Refusal> {
   const { query } = parameters.requestOptions;
-  const options = { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs };
+  const options = optionsOf({ ...query.options.target, dbTimeoutMs });
   const rows = await new OwnSql(service, caller).query([sql], { ...query, options });
   return rows.ok ? rows.value : refusalOf(rows.error, "FAILED");
 }

@@ -12,7 +12,7 @@ import {
 } from "../../base/mod.ts";
 import { gzip, peek, reported } from "../../base/streams/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
-import { choiceOf, isUtf16, kindOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
+import { isUtf16, kindOf, splitLoadWarning, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -77,7 +77,7 @@ export const backup: ApiHandler = async (c) => {
   const refusal = defaultRefusal(c, isSql);
   if (refusal !== null) return send(c, refusal);
   const { options, slotTimeoutMs } = parameters.requestOptions.query;
-  const call = { ...choiceOf(options), format, vacuum, tables, noleader, timeoutMs, slotTimeoutMs, redirect };
+  const call = { ...options.target, format, vacuum, tables, noleader, timeoutMs, slotTimeoutMs, redirect };
   const reply = await service.backup(call, caller);
   if (reply.type === "text" && reply.message.startsWith(notDumped)) return send(c, textError(400, reply.message));
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
@@ -194,7 +194,7 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
   const { service, config, parameters, caller } = c.var;
   const { transferTimeoutMs: timeoutMs, redirect, timings, pretty } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const choice = choiceOf(parameters.requestOptions.load.options);
+  const choice = parameters.requestOptions.load.options.target;
   const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);
   switch (reply.type) {
     case "done": {

@@ -1,6 +1,6 @@
 import { leaseId } from "../../base/mod.ts";
 import { durationWithin, type LeaseRequest, leaseWaitMs, parseLeaseTerms } from "../../sql/request/mod.ts";
-import { choiceOf, type IdempotencyKey } from "../../sql/results/mod.ts";
+import type { IdempotencyKey } from "../../sql/results/mod.ts";
 import {
   type ApiHandler,
   type ApiResponse,
@@ -55,7 +55,7 @@ async function serve(
   const { service, parameters, caller } = context;
   if (parameters.baton !== null || parameters.queue) return textError(400, "tx and queue can't be used with leases");
   const { options, timeoutMs } = parameters.requestOptions.execute;
-  const reply = await service.lease({ request, idempotencyKey, timeoutMs, ...choiceOf(options) }, caller);
+  const reply = await service.lease({ request, idempotencyKey, timeoutMs, ...options.target }, caller);
   const json = (status: 200 | 201 | 409, value: object) => ({ ...jsonResponse(JSON.stringify(value)), status });
   if (reply.type === "done") return json(request.type === "grant" ? 201 : 200, { id: reply.id, ttl_ms: reply.ttlMs });
   // The other lease's ID is left out, so that a script which ignores the status can't mistake it for its own.

@@ -1,5 +1,5 @@
 import { internalOptions, OwnSql, type Reply } from "../../service/mod.ts";
-import { choiceOf, missingPartWarning, plainOptions, schemaProbes, warningOf } from "../../sql/results/mod.ts";
+import { missingPartWarning, optionsOf, schemaProbes, warningOf } from "../../sql/results/mod.ts";
 import { wordFinder } from "../../sql/words/mod.ts";
 import type { RouteContext } from "../http/mod.ts";
 
@@ -33,7 +33,7 @@ function limited(reply: Reply): Reply {
 /** Asks the leader what the schema needs but lacks after a load of SQL text. The load is committed, so a check that fails only returns null. */
 export async function loadWarning({ service, parameters, caller }: RouteContext): Promise<string | null> {
   const { options, timeoutMs } = parameters.requestOptions.load;
-  const requestOptions = internalOptions("weak", { ...plainOptions, ...choiceOf(options), dbTimeoutMs }, timeoutMs);
+  const requestOptions = internalOptions("weak", optionsOf({ ...options.target, dbTimeoutMs }), timeoutMs);
   const own = new OwnSql({ submit: async (call) => limited(await service.submit(call, caller)) });
   const probes = await own.query<readonly [string, string]>([`${schemaProbes} LIMIT ${probesMax}`], requestOptions);
   if (!probes.ok || probes.value.length === 0) return null;

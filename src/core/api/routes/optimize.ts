@@ -1,7 +1,7 @@
 /** `/db/optimize`: refreshes the planner's statistics now. As in rqlite, and unlike `-auto-optimize-int`, it also analyzes small tables. */
 
 import { housekeeper, internalOptions, OwnSql, refusalOf } from "../../service/mod.ts";
-import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import { optionsOf } from "../../sql/results/mod.ts";
 import { type ApiHandler, refuse, send, textError } from "../http/mod.ts";
 
 /** SQLite keeps `analysis_limit` in a 32-bit integer. */
@@ -17,7 +17,7 @@ export const optimize: ApiHandler = async (c) => {
     return send(c, textError(400, `invalid analysis limit: ${text}: expected 0 to ${limitMax}`));
 
   const asked = parameters.requestOptions.execute.options;
-  const options = { ...plainOptions, ...choiceOf(asked), dbTimeoutMs: asked.dbTimeoutMs };
+  const options = optionsOf({ ...asked.target, dbTimeoutMs: asked.limits.dbTimeoutMs });
   // A follower can't forward the statements, because the leader would ask for the permission `execute`.
   const onLeader = { ...internalOptions("weak", options, parameters.timeoutMs), redirect: true };
   const sql = new OwnSql(service, { ...housekeeper, isClosed: () => caller.isClosed() });

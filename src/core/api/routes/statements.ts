@@ -4,7 +4,6 @@ import { actionsOn, tokenOf } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Caller, OwnRow } from "../../service/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
-import { choiceOf } from "../../sql/results/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
 import { quotedName, quotedText, wholeSchema } from "../../sql/words/mod.ts";
 import {
@@ -138,7 +137,7 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
   const { service, config, parameters, caller } = c.var;
   const { pretty, timings } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const choice = choiceOf(parameters.requestOptions.query.options);
+  const choice = parameters.requestOptions.query.options.target;
   const reply = await service.analyse({ format, body, pretty, timings, ...choice }, caller);
   // No node has run anything, so the response names none.
   if (reply.type === "json") return c.body(reply.body);
@@ -187,7 +186,7 @@ export const tables: ApiHandler = async (c) => {
   };
   const inTime = async (sql: string): Promise<OwnRow[number]> =>
     config.clock.monotonicMs() < endMs ? numberOf(sql) : null;
-  const { tableRules } = parameters.requestOptions.query.options;
+  const { tableRules } = parameters.requestOptions.query.options.target;
   const visible = tablesOf(listed).filter(
     ({ name }) => tableRules === undefined || actionsOn(tableRules, name).size > 0,
   );

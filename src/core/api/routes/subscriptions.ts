@@ -3,7 +3,7 @@ import type { Permission } from "../../auth/mod.ts";
 import { done, failed, type LogIndex, logIndex, type Outcome, parseGoDuration, protocolTexts } from "../../base/mod.ts";
 import { interleave } from "../../base/streams/mod.ts";
 import type { EventsCall, EventsReply, WatchCall } from "../../service/mod.ts";
-import { choiceOf, refusal, turnedOn } from "../../sql/results/mod.ts";
+import { optionsOf, refusal, turnedOn } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -29,7 +29,7 @@ export function eventsCallOf(c: ApiContext, permission: Permission = "query"): E
       const decision = await authorize(caller, [permission], config, parameters);
       if (typeof decision === "string") return decision === "allow";
       // A subject's token may have been replaced by one with other rules.
-      if (decision.tableRules !== parameters.requestOptions.query.options.tableRules) return false;
+      if (decision.tableRules !== parameters.requestOptions.query.options.target.tableRules) return false;
       return permission === "query" && (decision.database ?? parameters.database) === parameters.database;
     },
   };
@@ -82,12 +82,20 @@ async function watchQueries(
   if (!interval.ok) return invalid(interval.error);
   const refresh = durationOf(search, "refresh", refreshMsMin);
   if (!refresh.ok) return invalid(refresh.error);
-  const options = { ...parameters.requestOptions.query.options, settings: turnedOn(parameters.pragmas) };
+  const asked = parameters.requestOptions.query.options;
+  const fixed = { isStrict: true, pretty: false, timings: false, raftIndex: false };
+  const options = optionsOf({
+    ...asked.output,
+    ...asked.target,
+    ...asked.limits,
+    ...fixed,
+    settings: turnedOn(parameters.pragmas),
+  });
   return service.watch(
     {
       ...requestOptions,
       queries,
-      options: { ...options, isStrict: true, transaction: false, pretty: false, timings: false, raftIndex: false },
+      options,
       patch: search.has("patch"),
       intervalMs: interval.value ?? intervalMsDefault,
       refreshMs: refresh.value,
@@ -117,7 +125,7 @@ export const changes: ApiHandler = async (c) => {
   const reply = await service.changes(
     {
       ...requestOptions,
-      ...choiceOf(parameters.requestOptions.query.options),
+      ...parameters.requestOptions.query.options.target,
       since,
       tables: tables.length === 0 ? null : tables,
       rowIdsOnly: search.has("row_ids_only"),

@@ -32,7 +32,7 @@ export class HubNetwork extends NoNetwork {
   ): Promise<CallResult<N>> {
     const { route } = this;
     if (route?.isConfirmed !== true) return { type: "unsent", reason: "this guest is not connected to its hub" };
-    const key = statementsIn(args)?.requestOptions.options.idempotencyKey;
+    const key = statementsIn(args)?.requestOptions.options.once.idempotencyKey;
     if (key !== undefined) {
       if ((this.#keySecrets.get(key) ?? route.secret) !== route.secret)
         return { type: "failed", error: { type: "refused", message: "this guest's token changed during the request" } };

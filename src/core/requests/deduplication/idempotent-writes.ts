@@ -143,7 +143,7 @@ export class IdempotentWrites {
         : { ...refusal("FAILED", message), servedBy: this.#host.servedBy };
     }
     if (response.kind === "json-failed") return { type: "json", body: bytes, failure: failureOfBody(bytes) };
-    const { raftIndex, pretty } = requestOptions.options;
+    const { raftIndex, pretty } = requestOptions.options.output;
     const body = raftIndex ? withRaftIndex(bytes, pretty, index) : bytes;
     return { type: "json", body, failure: null };
   }

@@ -33,7 +33,7 @@ export class RunningLoads {
 
   /** Registers a request if it loads a SQL dump or names a database. Returns the function that ends it, or null for other requests. */
   track(work: SqlRequest): (() => void) | null {
-    if (work.kind.isLoad) return this.begin(work.requestOptions.options.database ?? "");
+    if (work.kind.isLoad) return this.begin(work.requestOptions.options.target.database ?? "");
     if (!hasType(work, "catalog")) return null;
     const command = parseDatabaseCommand(work.body);
     const naming = command.ok ? namingOf(command.value) : null;

@@ -7,6 +7,7 @@ import { isJsonObject, parseJson, type TableRules } from "../../base/mod.ts";
 import { ownCaller } from "../../service/mod.ts";
 import { joinBatch, splitBatch } from "../../sql/request/mod.ts";
 import type { PartOptions } from "../../sql/results/mod.ts";
+import { withLocal, withTarget } from "../../sql/results/mod.ts";
 import type { LocalOperations, SqlRequest } from "../local/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -66,7 +67,10 @@ export function decodeQueued(body: Uint8Array): ForwardedWrites | null {
 export function withRules<Work extends SqlRequest>(work: Work, tableRules: TableRules | undefined): Work {
   const { requestOptions } = work;
   if (tableRules === undefined) return work;
-  return { ...work, requestOptions: { ...requestOptions, options: { ...requestOptions.options, tableRules } } };
+  return {
+    ...work,
+    requestOptions: { ...requestOptions, options: withTarget(requestOptions.options, { tableRules }) },
+  };
 }
 
 /** On the leader, adds the options that depend on the sender of each write. A string in place of a sender refuses the write with that error. */
@@ -90,8 +94,8 @@ export async function withSenders<Work extends SqlRequest>(
     if (tableRules !== undefined) return { tableRules, keepsCounters: isSameSender(sender, senders[at - 1]) };
     const followed = await standalonePragmas.follow(work, { ...ownCaller, authorization });
     if ("type" in followed) return {};
-    return { earlierForeignKeys: followed.requestOptions.options.earlierForeignKeys };
+    return { earlierForeignKeys: followed.requestOptions.options.local.earlierForeignKeys };
   };
-  const options = { ...work.requestOptions.options, parts: await Promise.all(senders.map(optionsOf)) };
+  const options = withLocal(work.requestOptions.options, { parts: await Promise.all(senders.map(optionsOf)) });
   return { ...work, requestOptions: { ...work.requestOptions, options } };
 }

@@ -3,6 +3,7 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { ActivityState, Caller, EndOutcome, EndRemotely } from "../../service/mod.ts";
 import { encodeErrors, type KnownSchema, notBegun, splitBatch } from "../../sql/request/mod.ts";
+import type { LocalOptions } from "../../sql/results/mod.ts";
 import {
   errorReply,
   type Failure,
@@ -52,11 +53,7 @@ export const endedTransaction: Failure = {
  * Returns the reply to a batch that was rolled back to end its write at `place`. The queue sends the others again. An empty write may have
  * been applied in an earlier round, so it is left out, unless this node has emptied it to refuse it.
  */
-export function endedBatchReply(
-  batch: Uint8Array,
-  { parts }: Pick<StatementOptions, "parts">,
-  place: number,
-): JsonReply {
+export function endedBatchReply(batch: Uint8Array, parts: LocalOptions["parts"], place: number): JsonReply {
   const others = (splitBatch(batch) ?? []).flatMap(({ length }, at) =>
     at !== place && (length > 0 || parts?.[at]?.refusal !== undefined) ? at : [],
   );
@@ -85,7 +82,7 @@ export const correlationPrefix = "link ";
  */
 export function correlationIdOf(
   origin: string,
-  { database, idempotencyKey }: StatementOptions,
+  { target: { database }, once: { idempotencyKey } }: StatementOptions,
   body: Uint8Array,
   forwardId: bigint | null,
 ): string {

@@ -181,7 +181,7 @@ export class LongWrites {
         cleanUps.push(() => turn.leave());
       });
     try {
-      await queue((granted) => writeLock.acquire(granted, [request.options.database ?? ""]));
+      await queue((granted) => writeLock.acquire(granted, [request.options.target.database ?? ""]));
       await queue((granted) => this.#enter(granted));
       if (signal.aborted) return null;
       const beganMs = this.#host.nowMs();

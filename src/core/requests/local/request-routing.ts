@@ -89,7 +89,7 @@ export const mustMove = (reply: LocalReply): boolean => reply.type === "json" &&
 
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ kind, requestOptions }: SqlRequest): boolean =>
-  requestOptions.options.idempotencyKey !== undefined && !kind.isReadOnly;
+  requestOptions.options.once.idempotencyKey !== undefined && !kind.isReadOnly;
 
 /** Returns whether a forwarding node sends a request again, `forSession`, after a reply that says `mustMove`. */
 export const mayMove = (work: SqlRequest): boolean => work.kind.isOfStream && !hasKey(work);

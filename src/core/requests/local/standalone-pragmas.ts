@@ -2,12 +2,8 @@ import { readBasicHeader } from "../../auth/mod.ts";
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller, Refusal } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
-import {
-  type DatabaseChoice,
-  type EarlierForeignKeys,
-  type StatementOptions,
-  unavailable,
-} from "../../sql/results/mod.ts";
+import type { LocalOptions } from "../../sql/results/mod.ts";
+import { type DatabaseChoice, type EarlierForeignKeys, unavailable, withLocal } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { ForeignKeysOff } from "../../storage/log/mod.ts";
 import { sizeOf } from "../../storage/work/mod.ts";
@@ -67,18 +63,21 @@ type Followed = SqlRequest | Promise<SqlRequest | Refusal>;
 
 const notKept = unavailable("PRAGMA foreign_keys could not be stored in the cluster's log: send it again");
 
-const withOptions = (work: SqlRequest, added: Partial<StatementOptions>): SqlRequest => ({
+const withOptions = (work: SqlRequest, added: Partial<LocalOptions>): SqlRequest => ({
   ...work,
-  requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, ...added } },
+  requestOptions: { ...work.requestOptions, options: withLocal(work.requestOptions.options, added) },
 });
 
 /** Whether a request has rqlite's rules for foreign keys. `/db/transaction` sends its BEGIN in libSQL's format, as an `execute`. */
 const followsSetting = ({ kind, requestOptions }: SqlRequest): boolean =>
-  kind.format !== null && (kind.isWrite || !kind.isHrana) && requestOptions.options.isStrict !== true;
+  kind.format !== null && (kind.isWrite || !kind.isHrana) && !requestOptions.options.target.isStrict;
 
 /** The PRAGMA at the top of a dump or a script is not standalone, and a token with table rules must not change what other users' statements do. */
 const changesSetting = (work: SqlRequest, { isOnlyPragmas }: RequestSummary): boolean =>
-  isOnlyPragmas && followsSetting(work) && !work.kind.isHrana && work.requestOptions.options.tableRules === undefined;
+  isOnlyPragmas &&
+  followsSetting(work) &&
+  !work.kind.isHrana &&
+  work.requestOptions.options.target.tableRules === undefined;
 
 /**
  * Whether a follower must forward a request that it could answer, because only the leader keeps a standalone `PRAGMA foreign_keys`.
@@ -177,7 +176,7 @@ export class StandalonePragmas {
   /** The part of `follow` that a read needs. */
   withSetting(work: SqlRequest): SqlRequest {
     if (!followsSetting(work)) return work;
-    const hasForeignKeys = this.#foreignKeys().overrideFor(work.requestOptions.options.database);
+    const hasForeignKeys = this.#foreignKeys().overrideFor(work.requestOptions.options.target.database);
     return hasForeignKeys === undefined ? work : withOptions(work, { hasForeignKeys });
   }
 
@@ -185,9 +184,9 @@ export class StandalonePragmas {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || (work.kind.type === "statements" && work.kind.isReadOnly)) return work;
     // A token with table rules can't drop a table, and must not disturb the migration of a user who can.
-    if (work.requestOptions.options.tableRules !== undefined) return work;
+    if (work.requestOptions.options.target.tableRules !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();
-    const { database } = work.requestOptions.options;
+    const { database } = work.requestOptions.options.target;
     const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(shortHash(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
     const summary = known ?? (pending !== null || sizeOf(work.body) <= forwardedBytesMax ? summaryOfWork(work) : null);
@@ -206,7 +205,10 @@ export class StandalonePragmas {
 
   async #keep(work: SqlRequest, summary: RequestSummary): Promise<SqlRequest | Refusal> {
     if (!changesSetting(work, summary)) return work;
-    const isKept = await this.#foreignKeys().keepPragma(work.requestOptions.options, summary.loneForeignKeys === "on");
+    const isKept = await this.#foreignKeys().keepPragma(
+      work.requestOptions.options.target,
+      summary.loneForeignKeys === "on",
+    );
     // After a lost leadership, the request itself finds the next leader.
     return isKept || this.#host.cluster.role !== "leader" ? work : notKept;
   }

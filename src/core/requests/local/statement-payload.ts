@@ -2,6 +2,7 @@ import { assert, freeBytes, garbage, hugeBodyBytes, isBytes } from "../../base/m
 import type { BodyFormat } from "../../sql/kinds/mod.ts";
 import { hasType } from "../../sql/kinds/mod.ts";
 import { bodyHead } from "../../sql/request/mod.ts";
+import type { Urgency } from "../../storage/work/mod.ts";
 import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import type { WorkOrigin } from "./request-context.ts";
@@ -12,6 +13,13 @@ export type TaskCall = (SqlRequest | ValuesWork) & WorkOrigin;
 
 /** A forwarded write with at most this timeout is never restarted for being slow. */
 const urgentMsMax = 5_000;
+
+function urgencyOf({ isForwarded, followerWait, requestOptions }: TaskCall): Urgency {
+  if (isForwarded !== true) return "ordinary";
+  if ((requestOptions.timeoutMs ?? Number.POSITIVE_INFINITY) <= urgentMsMax) return "urgent";
+  const isNamed = requestOptions.options.target.database !== undefined;
+  return isNamed && followerWait === undefined ? "keeps-writer" : "ordinary";
+}
 
 /**
  * What a statement request sends to a worker thread. A large body is transferred to the engine thread rather than copied, and is
@@ -30,22 +38,19 @@ export class StatementPayload {
   }
 
   /** `wasAside` is true for a write that has been tried beside the writer, and must not be restarted again. */
-  request({ id, cancelToken, namedDatabase }: Task, wasAside: boolean): WorkRequest {
+  request({ id, cancelToken }: Task, wasAside: boolean): WorkRequest {
     if (this.#request !== null) return this.#request;
     const call = this.#call;
     const { kind, body } = hasType(call, "values") ? call.encode(call.body) : call;
     if (isBytes(body) && body.length >= longBodyBytes) this.#head ??= bodyHead(kind, body);
-    const { options: asked, timeoutMs = Number.POSITIVE_INFINITY } = call.requestOptions;
-    const isUrgent = wasAside || (call.isForwarded && timeoutMs <= urgentMsMax);
-    const keepsWriter = call.isForwarded && call.followerWait === undefined && namedDatabase !== undefined;
-    const options = isUrgent ? { ...asked, isUrgent } : keepsWriter ? { ...asked, keepsWriter } : asked;
     this.#request = {
       id,
       kind,
       body,
-      options,
+      options: call.requestOptions.options,
       cancelToken,
       forwardId: call.write?.forwardId ?? null,
+      urgency: wasAside ? "urgent" : urgencyOf(call),
     } as WorkRequest;
     return this.#request;
   }

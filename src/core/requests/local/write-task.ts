@@ -195,7 +195,7 @@ export class WriteTask {
     };
     const { body, requestOptions } = this.#call;
     const isNamed = this.#owner.namedDatabase !== undefined && isBytes(body);
-    const names = isNamed ? writtenDatabases(requestOptions.options, body) : undefined;
+    const names = isNamed ? writtenDatabases(requestOptions.options.target, body) : undefined;
     const lockRequest = this.#host.writeLock.enter(begin, names, this.#isPatient);
     if (!lockRequest.isWaiting) return;
     this.#lockRequest = lockRequest;

@@ -4,7 +4,7 @@ import type { Logger } from "../../ports/mod.ts";
 import { internalOptions, type Reply, type StatementCall } from "../../service/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
 import { type BatchErrors, decodeErrors, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
-import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
+import { type DatabaseChoice, optionsOf, targetOf } from "../../sql/results/mod.ts";
 import type { BatchSender, LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
 
 /** Queued writes that are sent as one request. */
@@ -120,6 +120,6 @@ function callOf(batch: Batch, positions: readonly number[] | undefined): Stateme
   const left = new Set(positions);
   const kept = positions && bodiesOf(batch).map((one, position) => (left.has(position) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
-  const requestOptions = internalOptions("weak", { ...plainOptions, ...choiceOf(batch), transaction }, attemptsMsMax);
+  const requestOptions = internalOptions("weak", optionsOf({ ...targetOf(batch), transaction }), attemptsMsMax);
   return { kind: kinds.execute.batch, body, requestOptions };
 }

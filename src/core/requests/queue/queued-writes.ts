@@ -13,9 +13,9 @@ import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { Caller, QueueReply } from "../../service/mod.ts";
 import { type BatchErrors, joinBatch } from "../../sql/request/mod.ts";
 import {
-  choiceOf,
   type DatabaseChoice,
   errorReply,
+  targetOf,
   textReply,
   unavailable,
   unknownOutcome,
@@ -36,7 +36,7 @@ interface QueuedWrite extends DatabaseChoice {
 
 /** A submitted write. `isHeld` keeps it in the queue while its database's identity is being looked up. */
 type AddedWrite = Omit<QueuedWrite, "identity"> & {
-  identity?: DatabaseIdentity;
+  identity?: DatabaseIdentity | undefined;
   isHeld: boolean;
   readonly client: string;
 };
@@ -365,7 +365,7 @@ export class QueuedWrites {
     if (statements === 0) return Promise.resolve({ type: "written", faults: new Map() });
     this.#metrics.http.queued_executions_num_stmts_tx += statements;
     this.#metrics.queue.objects_tx += statements;
-    const { tableRules: _ownRules, ...choice } = choiceOf(taken[0]?.write ?? {});
+    const { tableRules: _ownRules, ...choice } = targetOf(taken[0]?.write ?? {});
     const batch: Batch = {
       body: joinBatch(
         taken.map(({ write }) => write.body),

@@ -4,7 +4,7 @@
  */
 import { internalOptions, type OwnSql, type QueueCall, type QueueReply } from "../../service/mod.ts";
 import { summaryOf } from "../../sql/request/mod.ts";
-import { choiceOf, plainOptions, refusal, withKey } from "../../sql/results/mod.ts";
+import { optionsOf, refusal, targetOf, withKey } from "../../sql/results/mod.ts";
 
 /** The main thread parses an entry for each statement, to find the first error. */
 const statementsMax = 100_000;
@@ -22,7 +22,7 @@ export async function runUnbatched(
   sql: OwnSql,
   awaitEarlier: () => Promise<QueueReply>,
 ): Promise<QueueReply> {
-  const { body, transaction, isStrict, idempotencyKey, timeoutMs } = write;
+  const { body, transaction, idempotencyKey, timeoutMs } = write;
   if (statements > statementsMax) {
     const message = `expected at most ${statementsMax} statements in a queued write with an idempotency key, found ${statements}`;
     return refusal("IDEMPOTENCY_UNSUPPORTED", `${message}: leave queue out`);
@@ -31,7 +31,7 @@ export async function runUnbatched(
   if (earlier.type !== "queued") return earlier;
   // Nobody gets the rows of a RETURNING clause.
   const limits = { rowsMax: 1, valueBytesMax: 1 };
-  const options = { ...plainOptions, ...choiceOf(write), ...limits, transaction, isStrict };
+  const options = optionsOf({ ...targetOf(write), ...limits, transaction });
   const answer = await sql.execute(body, withKey(internalOptions("weak", options, timeoutMs), idempotencyKey));
   if (answer.ok) return { ...earlier, isReplayed: answer.value.replayed !== null };
   return answer.error.type === "statement" ? { ...earlier, error: answer.error.message } : answer.error;

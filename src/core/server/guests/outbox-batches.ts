@@ -6,7 +6,7 @@ import type { Compression } from "../../ports/mod.ts";
 import { internalOptions } from "../../service/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
 import { outboxLimits, splitBatch } from "../../sql/request/mod.ts";
-import { type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
+import { type DatabaseChoice, optionsOf } from "../../sql/results/mod.ts";
 import type { Guest } from "./guest.ts";
 
 /** The largest write, with room for its framing. */
@@ -41,7 +41,7 @@ export function outboxStatements(
     isLastTry,
     format,
   };
-  const options = { ...plainOptions, ...choice, transaction: true, isStrict: format === "json", outbox };
+  const options = optionsOf({ ...choice, transaction: true, isStrict: format === "json", outbox });
   return {
     kind: kinds.execute.batch,
     requestOptions: internalOptions("weak", options, startMsMax),

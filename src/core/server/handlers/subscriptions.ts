@@ -20,7 +20,7 @@ import {
   type SettingsService,
   type WatchCall,
 } from "../../service/mod.ts";
-import { choiceOf, type DatabaseChoice, plainOptions, refusal } from "../../sql/results/mod.ts";
+import { type DatabaseChoice, optionsOf, refusal, targetOf, withTarget } from "../../sql/results/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
 import { type SchemaObject, silentTableError, silentTablesSql } from "./silent-tables.ts";
 
@@ -104,13 +104,13 @@ export class Subscriptions {
   }
 
   async watch(call: WatchCall, caller: Caller): Promise<EventsReply> {
-    const refused = await this.#refusalOf(call.options, caller);
+    const refused = await this.#refusalOf(call.options.target, caller);
     if (refused !== null) return refused;
     this.#loaded ??= this.#load();
-    const { database, isConfined } = call.options;
+    const { database, isConfined } = call.options.target;
     // Only a confined user is pinned to the database's identity. Others may access any database, so their queries follow the name.
     const identity = database !== undefined && isConfined ? await this.#identities.find(database) : undefined;
-    const options = identity === undefined ? call.options : { ...call.options, identity };
+    const options = identity === undefined ? call.options : withTarget(call.options, { identity });
     return (await this.#loaded).queries.watch({ ...call, options }, caller);
   }
 
@@ -125,7 +125,7 @@ export class Subscriptions {
   async #refusalOfTables(call: ChangesCall, caller: Caller): Promise<Refusal | null> {
     if (call.tables === null) return null;
     if (this.#cluster.leader !== null) await read(this.#service, "linearizable", call, caller, schemaWaitMsMax);
-    const options = internalOptions("none", { ...plainOptions, ...choiceOf(call) }, catchUpMsMax);
+    const options = internalOptions("none", optionsOf(targetOf(call)), catchUpMsMax);
     const schema = await new OwnSql(this.#service, housekeeper).query<SchemaObject>([silentTablesSql], options);
     const error = silentTableError(call.tables, schema.ok ? schema.value : []);
     return error === null ? null : refusal("INVALID_REQUEST", error);
@@ -165,7 +165,7 @@ async function read(
   caller: Caller,
   timeoutMs = catchUpMsMax,
 ): Promise<OwnFailure | null> {
-  const options = internalOptions(level, { ...plainOptions, ...choiceOf(choice) }, timeoutMs);
+  const options = internalOptions(level, optionsOf(targetOf(choice)), timeoutMs);
   const rows = await new OwnSql(service, caller).query(["SELECT 1"], options);
   return rows.ok ? null : rows.error;
 }

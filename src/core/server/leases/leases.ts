@@ -11,7 +11,7 @@ import {
   type Service,
 } from "../../service/mod.ts";
 import type { LeaseTerms } from "../../sql/request/mod.ts";
-import { choiceOf, plainOptions, refusal, unavailable, withKey } from "../../sql/results/mod.ts";
+import { optionsOf, refusal, targetOf, unavailable, withKey } from "../../sql/results/mod.ts";
 import { type KeeperContext, type KeeperReply, LeaseKeeper, notLeader } from "./lease-keeper.ts";
 import { grantStatements, refusalOfLease } from "./lease-sql.ts";
 import type { TimePorts } from "./lease-timers.ts";
@@ -80,7 +80,7 @@ export class Leases {
     const prepared = await this.#ask("prepare", leaseId(0), call, caller);
     if ("type" in prepared) return prepared;
     if (caller.isClosed()) return unavailable("context canceled");
-    const options = { ...plainOptions, ...choiceOf(call) };
+    const options = optionsOf(targetOf(call));
     const requestOptions = withKey(internalOptions("weak", options, call.timeoutMs), call.idempotencyKey);
     const results = await new OwnSql(this.#service, caller).batch("execute", grantStatements(terms), requestOptions);
     if (!results.ok) return refusalOfLease(results.error);

@@ -4,11 +4,11 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import { type LocalOperations, localSql } from "../../requests/local/mod.ts";
 import { internalOptions } from "../../service/mod.ts";
 import { vacatedQuery } from "../../sql/request/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
+import { optionsOf } from "../../sql/results/mod.ts";
 import { urgentRows } from "./urgent-rows.ts";
 
 const namesMax = 4_096;
-const readOptions = internalOptions("none", { ...plainOptions, associative: true }, 5_000);
+const readOptions = internalOptions("none", optionsOf({ associative: true }), 5_000);
 
 interface OpenNode {
   readonly host: Pick<NodeHost, "node" | "shortReads" | "store">;

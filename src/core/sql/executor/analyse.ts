@@ -23,17 +23,17 @@ export function analyse(
   connection: SqlConnection,
   clock: Clock,
   body: ParsedBody,
-  options: Pick<StatementOptions, "pretty" | "timings" | "tableRules">,
+  options: StatementOptions,
   limit: RunLimit,
 ): Uint8Array<ArrayBuffer> | null {
-  const startedMs = options.timings ? clock.monotonicMs() : 0;
+  const startedMs = options.output.timings ? clock.monotonicMs() : 0;
   const output = new JsonOutput();
   output.owner = connection;
-  beginEnvelope(output, options.pretty);
+  beginEnvelope(output, options.output.pretty);
   connection.setInterrupt(() => limit.stopReason() !== null);
-  connection.setTableRules(options.tableRules);
+  connection.setTableRules(options.target.tableRules);
   const prepare = (sql: Uint8Array): ReturnType<SqlConnection["prepare"]> =>
-    options.tableRules === undefined
+    options.target.tableRules === undefined
       ? connection.prepare(sql, 0)
       : connection.describing(() => connection.prepare(sql, 0));
   for (const { sql } of body.statements) {
@@ -61,6 +61,6 @@ export function analyse(
     output.clear();
     return null;
   }
-  endEnvelope(output, null, options.timings ? clock.monotonicMs() - startedMs : null);
+  endEnvelope(output, null, options.output.timings ? clock.monotonicMs() - startedMs : null);
   return output.take();
 }

@@ -10,10 +10,10 @@ const searchWords = ["select", "where", "set"];
 /** Whether an unknown name in double quotes is an error. */
 export function hasStrictNames(
   { hrana, hasHranaParts, statements }: Pick<ParsedBody, "hrana" | "hasHranaParts" | "statements">,
-  { isStrict, outbox }: StatementOptions,
+  { target, once }: StatementOptions,
 ): boolean {
-  if (outbox !== undefined || hasHranaParts === true) return true;
-  if (hrana === undefined && isStrict !== true) return false;
+  if (once.outbox !== undefined || hasHranaParts === true) return true;
+  if (hrana === undefined && !target.isStrict) return false;
   const [first, second] = statements;
   if (first === undefined || !turnsForeignKeysOff(first.sql)) return true;
   if (hrana !== undefined && second !== undefined && beginsLibsqlMigration(second.sql)) return false;
@@ -54,7 +54,7 @@ export function countersOf({ form, stream: { counters } }: HranaBody): ChangeCou
 /** Returns the counters with which a request begins, or null for those that rqlite's clients share in the default database. */
 export function initialCounters({ hrana }: ParsedBody, options: StatementOptions): ChangeCounters | null {
   if (hrana !== undefined) return countersOf(hrana);
-  if (options.database !== undefined) return callCounters;
+  if (options.target.database !== undefined) return callCounters;
   // The counters that other users have left would tell a limited token about their writes.
-  return options.tableRules === undefined ? null : streamCounters;
+  return options.target.tableRules === undefined ? null : streamCounters;
 }

@@ -93,7 +93,7 @@ export class HranaScript implements ResultSink {
   constructor(scope: Scope, body: HranaBody, options: StatementOptions, protobufRows = false) {
     this.#options = options;
     this.#scope = scope;
-    scope.earlierForeignKeys = options.earlierForeignKeys ?? null;
+    scope.earlierForeignKeys = options.local.earlierForeignKeys ?? null;
     this.#body = body;
     this.#sink = protobufRows ? scope.context.hranaProtobuf : scope.context.hranaJson;
   }

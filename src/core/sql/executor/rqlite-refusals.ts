@@ -17,9 +17,9 @@ export function asInRqlite(
   sql: Uint8Array,
   from: number,
   isQuery: boolean,
-  { isStrict, database, tableRules }: StatementOptions,
+  { target: { isStrict, database, tableRules } }: StatementOptions,
 ): StatementError {
-  if (isStrict === true || database !== undefined || tableRules !== undefined || !isSqlError(error)) return error;
+  if (isStrict || database !== undefined || tableRules !== undefined || !isSqlError(error)) return error;
   if (error.code !== ResultCode.auth && error.code !== ResultCode.readOnly) return error;
   const words = new WordReader(sql, from);
   if (words.take("pragma")) return notAuthorized;

@@ -110,7 +110,7 @@ export class StatementRunner {
     this.#last = scope;
     scope.statementsInTime = body.statementsInTime ?? Number.POSITIVE_INFINITY;
     // A load runs some of its statements without the authorizer.
-    if (requestKind.isLoad && options.tableRules !== undefined)
+    if (requestKind.isLoad && options.target.tableRules !== undefined)
       return { type: "done", result: failedReply(mayNotLoad) };
     if (kind === "group" && !mayShare(requestKind, body)) return move("alone");
     if (kind === "alone") context.connection.resetState();
@@ -173,7 +173,7 @@ export class StatementRunner {
     const context = this.#context;
     const { connection } = context;
     connection.setForeignKeys(foreignKeysFor(body, options));
-    connection.setTableRules(options.tableRules);
+    connection.setTableRules(options.target.tableRules);
     connection.hasStrictNames = hasStrictNames(body, options);
     context.setLimit(limit);
     // Preparing can be slow too. A request that times out meanwhile fails here instead of occupying the writer.
@@ -207,7 +207,7 @@ class Run implements ReadRun {
     const { connection, context } = scope;
     const { hrana } = body;
     this.#scope = scope;
-    connection.setTableRules(options.tableRules);
+    connection.setTableRules(options.target.tableRules);
     connection.hasStrictNames = !requestKind.isLoad && hasStrictNames(body, options);
     const counters = initialCounters(body, options);
     if (counters !== null) {
@@ -216,13 +216,13 @@ class Run implements ReadRun {
     }
     if (hrana !== undefined) {
       if (scope.kind !== "group") connection.settings.change(hrana.stream.settings);
-    } else if (options.settings !== undefined) connection.settings.change(options.settings);
+    } else if (options.local.settings !== undefined) connection.settings.change(options.local.settings);
     context.setLimit(limit);
     context.rows.isStreamed = scope.kind === "read";
     this.#steps =
       hrana === undefined
         ? new RqliteScript(scope, requestKind, options).run(body, limit)
-        : new HranaScript(scope, hrana, options, options.protobufRows).run();
+        : new HranaScript(scope, hrana, options, options.local.protobufRows).run();
   }
 
   get tally(): RunTally {

@@ -1,11 +1,11 @@
 import { joinBytes, type LogIndex } from "../../base/mod.ts";
 import { JsonOutput } from "./json-output.ts";
-import type { StatementOptions } from "./options.ts";
+import type { OutputOptions } from "./options.ts";
 
 /** Returns the response body of a request that failed as a whole. `elapsedMs` is null if the body has no `time`. */
 export function errorBody(
   message: string,
-  options: Pick<StatementOptions, "pretty">,
+  options: Pick<OutputOptions, "pretty">,
   elapsedMs: number | null,
 ): Uint8Array<ArrayBuffer> {
   const output = new JsonOutput();

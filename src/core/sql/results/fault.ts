@@ -25,7 +25,9 @@ export const isInterrupt = (error: StatementError): boolean =>
 export const isTransient = (error: StatementError): boolean => isSqlError(error) && isTransientCode(error.code);
 
 /** Adds the name of the limit to the message of a timeout, unless it can only be the request's own. */
-export function namingLimit(message: string, { database, dbTimeoutMs, defaultTimeoutMs }: StatementOptions): string {
+export function namingLimit(message: string, options: StatementOptions): string {
+  const { database } = options.target;
+  const { dbTimeoutMs, defaultTimeoutMs } = options.limits;
   const limits = defaultTimeoutMs === undefined ? [] : ["the node's -db-timeout"];
   if (database !== undefined && dbTimeoutMs > 0) limits.push("the request's time");
   if (database !== undefined) limits.push("the database's timeout_ms");

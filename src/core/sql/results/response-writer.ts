@@ -39,16 +39,16 @@ export class ResponseWriter implements ResultSink {
     this.options = options;
     this.firstError = null;
     this.#takesBefore = this.output.takes;
-    if (options.timings) this.#startedMs = this.#clock.monotonicMs();
-    beginEnvelope(this.output, options.pretty);
+    if (options.output.timings) this.#startedMs = this.#clock.monotonicMs();
+    beginEnvelope(this.output, options.output.pretty);
   }
 
   /** Ends the response, and returns the part not yet sent. An error of the whole request replaces the entries, unless some were sent. */
   close(error: string | null): JsonReply {
     const { output, options } = this;
     this.firstError ??= error;
-    if (error !== null && output.takes === this.#takesBefore) beginEnvelope(output, options.pretty);
-    endEnvelope(output, error, options.timings ? this.#clock.monotonicMs() - this.#startedMs : null);
+    if (error !== null && output.takes === this.#takesBefore) beginEnvelope(output, options.output.pretty);
+    endEnvelope(output, error, options.output.timings ? this.#clock.monotonicMs() - this.#startedMs : null);
     return { type: "json", body: output.take(), failure: error === null ? null : plainFailure(error) };
   }
 
@@ -77,7 +77,7 @@ export class ResponseWriter implements ResultSink {
     this.#entryLength = output.length;
     this.#entryDepth = output.depth;
     this.#hasChangedRows = false;
-    if (this.options.timings) this.#entryStartedMs = this.#clock.monotonicMs();
+    if (this.options.output.timings) this.#entryStartedMs = this.#clock.monotonicMs();
     output.open("{");
   }
 
@@ -100,7 +100,7 @@ export class ResponseWriter implements ResultSink {
       output.integer(changes);
     }
     this.#writeEntryTime();
-    if (this.options.associative) {
+    if (this.options.output.associative) {
       output.member("rows");
       output.ascii("null");
     }
@@ -114,15 +114,15 @@ export class ResponseWriter implements ResultSink {
     this.firstError ??= message;
     output.rewind(this.#entryLength, this.#entryDepth);
     output.open("{");
-    if (kind === "rows" && options.associative) {
+    if (kind === "rows" && options.output.associative) {
       output.member("rows");
       output.ascii("[]");
     }
-    if (options.errors !== "v2") {
+    if (options.output.errors !== "v2") {
       output.member("error");
       output.text(message);
     }
-    if (options.errors !== "v1") this.#writeStructuredError(error);
+    if (options.output.errors !== "v1") this.#writeStructuredError(error);
     output.close("}");
   }
 
@@ -146,6 +146,6 @@ export class ResponseWriter implements ResultSink {
   }
 
   #writeEntryTime(): void {
-    if (this.options.timings) writeTime(this.output, this.#clock.monotonicMs() - this.#entryStartedMs);
+    if (this.options.output.timings) writeTime(this.output, this.#clock.monotonicMs() - this.#entryStartedMs);
   }
 }

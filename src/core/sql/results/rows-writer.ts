@@ -57,19 +57,19 @@ export class RowsWriter implements ResultSink {
   begin(statement: SqlStatement, hasRow: boolean): void {
     const { options } = this.#response;
     // The columns of RETURNING keep their names.
-    const qualify = options.qualifyColumns && statement.readonly;
+    const qualify = options.output.qualifyColumns && statement.readonly;
     const shape = qualify ? new ColumnShape(statement, true) : this.#shapeOf(statement);
     this.#reset();
     this.#types = shape.types;
-    if (hasRow) shape.inferTypes(statement, options.exact);
-    if (options.associative) this.#writeAssociativeHead(shape);
+    if (hasRow) shape.inferTypes(statement, options.output.exact);
+    if (options.output.associative) this.#writeAssociativeHead(shape);
     else if (shape.count > 0) this.#writeHead(shape, statement);
     if (hasRow) this.#openList();
   }
 
   row(statement: SqlStatement): Failure | "enough" | null {
     const output = this.#output;
-    const { associative, rowsMax } = this.#options;
+    const { associative, rowsMax } = this.#options.output;
     if (++this.count > rowsMax && rowsMax > 0) return "enough";
     const types = this.#types;
     const { length } = associative ? this.#order : types;
@@ -128,7 +128,7 @@ export class RowsWriter implements ResultSink {
   }
 
   end(): void {
-    const { associative, rowsMax } = this.#options;
+    const { associative, rowsMax } = this.#options.output;
     this.#blobs.settle();
     if (this.#binaryColumns.size > 0) this.#dropTextColumns();
     if (associative && this.count === 0) this.#openList();
@@ -147,7 +147,7 @@ export class RowsWriter implements ResultSink {
   #writeHead(shape: ColumnShape, statement: SqlStatement): void {
     if (shape.head === null && statement.isRepeated && shape.isCacheable)
       shape.head = this.#writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
-    if (shape.head === null || this.#options.pretty) this.#writeNamesAndTypes(this.#output, shape);
+    if (shape.head === null || this.#options.output.pretty) this.#writeNamesAndTypes(this.#output, shape);
     else {
       this.#output.item();
       this.#output.raw(shape.head);
@@ -169,7 +169,7 @@ export class RowsWriter implements ResultSink {
 
   #writeTypes(output: JsonOutput): void {
     this.#typesOffset = output.member("types");
-    if (this.#options.associative) this.#writeTypesByName(output);
+    if (this.#options.output.associative) this.#writeTypesByName(output);
     else output.list(this.#types.keys(), (column) => this.#writeType(output, column));
   }
 
@@ -190,13 +190,13 @@ export class RowsWriter implements ResultSink {
   }
 
   #openList(): void {
-    this.#rowsOffset = this.#output.member(this.#options.associative ? "rows" : "values");
+    this.#rowsOffset = this.#output.member(this.#options.output.associative ? "rows" : "values");
     this.#output.open("[");
   }
 
   #value(statement: SqlStatement, column: number, encoding: number): Failure | null {
     const output = this.#output;
-    const { exact } = this.#options;
+    const { exact } = this.#options.output;
     switch (statement.columnType(column)) {
       case StorageClass.integer: {
         const value = statement.columnNumber(column);
@@ -233,7 +233,7 @@ export class RowsWriter implements ResultSink {
     if (encoding === Encoding.textLike) this.#blobs.note(column, "text");
     this.#blobs.beforeValue(length);
     if (this.#isTooLong(length)) return this.#start("text", memory.subarray(start, end));
-    const isTime = encoding === Encoding.time && !this.#options.exact;
+    const isTime = encoding === Encoding.time && !this.#options.output.exact;
     if (isTime && this.#time(formatTimeText(decoder.decode(memory.subarray(start, end))))) return null;
     return writeJsonString(this.#output, memory, start, end) ? null : this.#sizeError;
   }
@@ -241,7 +241,7 @@ export class RowsWriter implements ResultSink {
   /** Returns false if the BLOB is too big. */
   #blob(bytes: Uint8Array, column: number, encoding: number): boolean {
     const output = this.#output;
-    if (this.#options.exact) return output.exactBlob(bytes);
+    if (this.#options.output.exact) return output.exactBlob(bytes);
     if (encoding === Encoding.textLike) {
       if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
       this.#blobs.note(column, "binary");
@@ -251,11 +251,11 @@ export class RowsWriter implements ResultSink {
   }
 
   #binary(bytes: Uint8Array): boolean {
-    return this.#options.blobArray ? this.#output.byteArray(bytes) : this.#output.base64(bytes);
+    return this.#options.output.blobArray ? this.#output.byteArray(bytes) : this.#output.base64(bytes);
   }
 
   #isTooLong(length: number): boolean {
-    return this.#options.valueBytesMax > 0 && length > this.#options.valueBytesMax;
+    return this.#options.output.valueBytesMax > 0 && length > this.#options.output.valueBytesMax;
   }
 
   /** Writes a value that exceeds `valueBytesMax` as its beginning and its full length. */
@@ -264,8 +264,8 @@ export class RowsWriter implements ResultSink {
     output.ascii(`{"${type}":`);
     const isWritten =
       type === "text"
-        ? output.string(bytes.subarray(0, characterStart(bytes, this.#options.valueBytesMax)))
-        : output.base64(bytes.subarray(0, this.#options.valueBytesMax));
+        ? output.string(bytes.subarray(0, characterStart(bytes, this.#options.output.valueBytesMax)))
+        : output.base64(bytes.subarray(0, this.#options.output.valueBytesMax));
     output.ascii(`,"bytes":${bytes.length}}`);
     return isWritten ? null : this.#sizeError;
   }

@@ -127,7 +127,7 @@ export class InlineReader extends ReaderView {
     let snapshot: SnapshotConnection | null = null;
     try {
       snapshot = this.#connections.take(at);
-      const shown = snapshot && showDatabase(snapshot, options);
+      const shown = snapshot && showDatabase(snapshot, options.target);
       if (shown === null) return move("thread");
       this.#limit.begin(clock.monotonicMs() + inlineRead.limitMs, this.#unstopped);
       const run = shown.runner.startRead(kind, parsed.value, options, this.#limit);

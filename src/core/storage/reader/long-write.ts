@@ -153,7 +153,7 @@ export class LongWrite {
       memory: { sizes },
     } = parts;
     const { options, cancelToken } = job.request;
-    const { database: name = "", isConfined = false } = options;
+    const { database: name = "", isConfined = false } = options.target;
     const common = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, cacheBytes };
     const snapshot = new SnapshotPages(parts.versions);
     snapshot.target(at);
@@ -161,7 +161,7 @@ export class LongWrite {
     opened.push(first);
     first.mustRun("BEGIN");
     const stored = new DatabaseRows(first, null, parts.quotaReached);
-    const below = pagesOf(stored, name, options.identity);
+    const below = pagesOf(stored, name, options.target.identity);
     if (below === null) return null;
     this.#pending = new PendingPages(parts.files, this.#path, below.pageSize, sizes.temporaryBytes, sizes);
     const pages = new UntimedPages(name, below, this.#pending, parts.hasher);

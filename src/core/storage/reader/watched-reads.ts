@@ -2,7 +2,7 @@ import { freeBytes, type Hasher, type LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
-import { type JsonReply, type RunLimit, refusal } from "../../sql/results/mod.ts";
+import { type JsonReply, type RunLimit, refusal, withOutput } from "../../sql/results/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
 import {
   type MemoryShare,
@@ -38,7 +38,7 @@ export function runWatched(
   createLimit: (timeoutMs: number) => RunLimit,
 ): ThreadResult {
   // The result of a live query that has failed is only a message.
-  const options = { ...asked, errors: "v1" } as const;
+  const options = withOutput(asked, { errors: "v1" });
   const queries: readonly string[] = JSON.parse(new TextDecoder().decode(body));
   let taken = connections.take(at);
   if (taken === null) return noMemory;
@@ -58,8 +58,8 @@ export function runWatched(
     showDatabase(snapshot, {});
     pages.begin();
     const run = (): WatchedResult | null => {
-      const shown = showDatabase(snapshot, options);
-      if (shown === null) return refuse(noSuchDatabase(options.database ?? "").message);
+      const shown = showDatabase(snapshot, options.target);
+      if (shown === null) return refuse(noSuchDatabase(options.target.database ?? "").message);
       const { runner, limits } = shown;
       const limit = createLimit(timeoutMsOf(options, limits, "reader"));
       if (!parsed.ok) return refuse(parsed.error);

@@ -111,11 +111,11 @@ const allowsInline = (dbTimeoutMs: number): boolean =>
 
 /** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
 export const mayBeShortRead = ({ kind, body, options }: InlineRequest): boolean =>
-  body.length <= inline.requestBytesMax && !kind.isBatch && allowsInline(options.dbTimeoutMs);
+  body.length <= inline.requestBytesMax && !kind.isBatch && allowsInline(options.limits.dbTimeoutMs);
 
 /** Like `mayBeShortRead`, for an inline write. */
 export function mayBeShortWrite(request: WorkRequest): boolean {
-  if (request.options.database !== undefined) return false;
+  if (request.options.target.database !== undefined) return false;
   if (hasType(request, "commit")) return sizeOf(request.body) <= inlineWrite.changedBytesMax;
   return hasSql(request) && !request.kind.isReadOnly && !request.kind.isLoad && mayBeShortRead(request);
 }

@@ -2,7 +2,7 @@ import { assert, isBytes, joinBytes, present, requestId } from "../../base/mod.t
 import { kindOfCode } from "../../sql/kinds/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import { arraysOf } from "./page-changes.ts";
-import type { StatementRequest, WorkRequest } from "./statement-messages.ts";
+import { type StatementRequest, urgencies, type WorkRequest } from "./statement-messages.ts";
 
 /**
  * Many requests as one message: a few numbers for each, and one buffer with all small bodies. Cloning an object for
@@ -22,9 +22,9 @@ export interface PackedRequests<Request extends WorkRequest = StatementRequest> 
 
 /**
  * Request ID, code of the kind, index of the options, slot and key of the cancel token, index of a long body or -1,
- * start, end.
+ * start, end, urgency.
  */
-const headLength = 8;
+const headLength = 9;
 /** For longer bodies, transferring a buffer costs less than copying it. */
 export const longBodyBytes = 64 * 1024;
 
@@ -59,6 +59,7 @@ export function packRequests<Request extends WorkRequest>(
     heads[head + 6] = end;
     if (isShort(body)) end += body.length;
     heads[head + 7] = end;
+    heads[head + 8] = urgencies.indexOf(request.urgency);
     head += headLength;
   }
   const arrays = longBodies.flatMap((body) => (isBytes(body) ? body : arraysOf(body)));
@@ -83,6 +84,7 @@ export function unpackRequests<Request extends WorkRequest>(packed: PackedReques
       options: present(options[number(2)], "a packed request has options"),
       cancelToken: { slot: number(3), key: number(4) },
       forwardId: forwardIds?.[requests.length] || null,
+      urgency: urgencies[number(8)],
     } as Request);
   }
   return requests;

@@ -47,6 +47,14 @@ export type Work = SqlWork | CommitWork | WorkOf<CatalogKind>;
 export type StatementRequest = SqlWork & RequestHead;
 export type WorkRequest = Work & RequestHead;
 
+/**
+ * What the writer may do with this attempt at a write, which only the leader knows. It may restart an `ordinary` one for being slow, or
+ * have it step aside. One that `keeps-writer` must not step aside, because its follower can't wait longer. An `urgent` one is never
+ * restarted.
+ */
+export const urgencies = ["ordinary", "keeps-writer", "urgent"] as const;
+export type Urgency = (typeof urgencies)[number];
+
 interface RequestHead {
   readonly id: RequestId;
   readonly options: StatementOptions;
@@ -54,6 +62,7 @@ interface RequestHead {
   readonly cancelToken: CancelToken;
   /** The ID under which the log stores the reply, or the receipt of an automatic key: 64 bits, never 0. Null if it stores neither. */
   readonly forwardId: bigint | null;
+  readonly urgency: Urgency;
 }
 
 /** A thread's result for a request: a reply, the start of a stream, a redirect to the writer, or results of live queries. */
@@ -77,5 +86,5 @@ export function failedRequest(
   if (kind.type === "watch") return refusal("FAILED", message);
   if (kind.isHrana || kind.type === "commit" || kind.type === "record") return failedReply({ code, message });
   // rqlite's format has no codes, so derive the one that a forwarding node would.
-  return { type: "json", body: errorBody(message, options, elapsedMs), failure: failureOfText(message) };
+  return { type: "json", body: errorBody(message, options.output, elapsedMs), failure: failureOfText(message) };
 }

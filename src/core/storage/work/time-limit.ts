@@ -15,7 +15,7 @@ type RunPlace = "reader" | "writer" | "session";
 const confinedTimeoutMs = 5000;
 
 const ownTimeoutMs = (options: StatementOptions, place: RunPlace): number =>
-  place === "session" ? 0 : options.dbTimeoutMs;
+  place === "session" ? 0 : options.limits.dbTimeoutMs;
 
 /** Gives `-db-timeout` to a request without a limit of its own. A load is exempt, so that the limit can't get in the way of a restore. */
 export function withDefaultTimeout<Request extends { readonly kind: RequestKind; readonly options: StatementOptions }>(
@@ -24,15 +24,15 @@ export function withDefaultTimeout<Request extends { readonly kind: RequestKind;
   place: RunPlace,
 ): Request {
   const { kind, options } = request;
-  const isExempt = kind.isLoad || options.dbTimeoutMs === liftedTimeoutMs;
+  const isExempt = kind.isLoad || options.limits.dbTimeoutMs === liftedTimeoutMs;
   if (defaultTimeoutMs === 0 || isExempt || ownTimeoutMs(options, place) > 0) return request;
-  return { ...request, options: { ...options, defaultTimeoutMs } };
+  return { ...request, options: { ...options, limits: { ...options.limits, defaultTimeoutMs } } };
 }
 
 /** Returns the time limit for the options from `withDefaultTimeout`, or 0 for none. The default database has empty `limits`. */
 export function timeoutMsOf(options: StatementOptions, limits: DatabaseLimits, place: RunPlace): number {
-  const isConfined = options.isConfined === true;
-  const requestMs = options.defaultTimeoutMs ?? ownTimeoutMs(options, place);
+  const { isConfined } = options.target;
+  const requestMs = options.limits.defaultTimeoutMs ?? ownTimeoutMs(options, place);
   if (requestMs === liftedTimeoutMs && !isConfined) return 0;
   // Other databases wait for the writer and for a session's thread.
   const databaseMs = limits.timeoutMs ?? (isConfined && place !== "reader" ? confinedTimeoutMs : 0);

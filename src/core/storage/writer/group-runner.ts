@@ -97,7 +97,7 @@ const defaultChangesOf = (job: Job | undefined): TransactionChanges | null =>
 
 /** Whether a request writes to named databases, whose pages are stored as rows of the default database. */
 const isNested = ({ request }: Job): boolean =>
-  request.options.database !== undefined || request.kind.type === "catalog";
+  request.options.target.database !== undefined || request.kind.type === "catalog";
 
 /** The default database's `foreign_keys` setting for a request. Users' foreign keys must not act on the catalog of databases. */
 const foreignKeysFor = (job: Job): boolean | null =>
@@ -230,7 +230,7 @@ export class GroupRunner {
     else if (parts === undefined) settleFailure(job, failureOf(job, codeOf(crash), message), true);
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
     else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
-    else if (job.request.options.outbox !== undefined) fail(job, codeOf(crash), message);
+    else if (job.request.options.once.outbox !== undefined) fail(job, codeOf(crash), message);
     // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
     else settle(job, { type: "json", body: encodeErrors(new Map([[message, [...parts.keys()]]])), failure: null });
   }
@@ -242,7 +242,7 @@ export class GroupRunner {
       kind.format === null || kind.isBatch ? request : withDefaultTimeout(request, this.#parts, "writer"),
     );
     if (!hasSql(request)) return job;
-    const { outbox } = request.options;
+    const { outbox } = request.options.once;
     const parsed =
       outbox === undefined
         ? parseBody(request.kind.format, request.body, this.#parts.bounds, groupSize)
@@ -250,8 +250,8 @@ export class GroupRunner {
     if (parsed.ok) job.body = parsed.value;
     else settle(job, refusedBody(parsed.error));
     // With only one commit to make, a `GroupAttempt` could only waste time.
-    const { dbTimeoutMs, transaction } = request.options;
-    if (dbTimeoutMs > 0 && groupSize === 1 && (transaction || job.body.statements.length === 1)) isolate(job);
+    const { limits, transaction } = request.options;
+    if (limits.dbTimeoutMs > 0 && groupSize === 1 && (transaction || job.body.statements.length === 1)) isolate(job);
     return job;
   }
 
@@ -306,7 +306,7 @@ export class GroupRunner {
 
   /** Runs a request in the stretch's transaction. Returns null if the stretch continues. */
   #runShared(job: Job, group: Group, at: number): SharedEnd | null {
-    if (!this.#leaveFor(job.request.options.database, group, at)) return spoiled;
+    if (!this.#leaveFor(job.request.options.target.database, group, at)) return spoiled;
     const outcome = this.#runJob(job, group, "group");
     if (outcome.type === "move") {
       isolate(job);
@@ -351,7 +351,8 @@ export class GroupRunner {
   #leaveFor(database: string | undefined, group: Group, next: number): boolean {
     const { current } = this.#writer.named;
     if (current === database || this.#jobs.commitNamed()) return true;
-    for (const job of group.jobs.slice(group.from, next)) if (job.request.options.database === current) isolate(job);
+    for (const job of group.jobs.slice(group.from, next))
+      if (job.request.options.target.database === current) isolate(job);
     return false;
   }
 
@@ -407,7 +408,7 @@ export class GroupRunner {
     const logged = appendJobs(this.#storage, ran, group.term, group);
     if (logged.ok) return true;
     this.#undo(group.before);
-    if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.idempotencyKey !== undefined))
+    if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.once.idempotencyKey !== undefined))
       return false;
     for (const job of ran) fail(job, "SQLITE_FULL", logged.error);
     return true;
@@ -432,7 +433,7 @@ export class GroupRunner {
     const isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken);
-    if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.dbTimeoutMs, 5 * slowMs))
+    if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.limits.dbTimeoutMs, 5 * slowMs))
       job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
     if (!isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return true;
     if (isPostponed) postpone(job);

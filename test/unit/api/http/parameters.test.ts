@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Parameters, parseParameters } from "../../../../src/core/api/http/parameters.ts";
 import { parseQueryString } from "../../../../src/core/api/http/query-string.ts";
+import { optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import { anyCharacter } from "../../../support/characters.ts";
 
 function parsed(query: string): Parameters {
@@ -179,16 +180,21 @@ describe("URL parameter values", () => {
     });
     const options = {
       transaction: false,
-      associative: false,
-      blobArray: false,
-      qualifyColumns: false,
-      exact: false,
-      rowsMax: 0,
-      valueBytesMax: 0,
-      pretty: false,
-      timings: false,
-      raftIndex: false,
-      dbTimeoutMs: 0,
+      output: {
+        associative: false,
+        blobArray: false,
+        qualifyColumns: false,
+        exact: false,
+        rowsMax: 0,
+        valueBytesMax: 0,
+        pretty: false,
+        timings: false,
+        raftIndex: false,
+      },
+      target: { isConfined: false, isStrict: false },
+      limits: { dbTimeoutMs: 0 },
+      once: {},
+      local: { protobufRows: false },
     };
     const shared = {
       level: "linearizable",
@@ -241,22 +247,24 @@ describe("URL parameter values", () => {
       raftIndex: true,
       dbTimeoutMs: 2000,
     };
-    expect(requestOptions.query.options).toEqual(all);
-    expect(requestOptions.request.options).toEqual(all);
-    expect(requestOptions.execute.options).toEqual({ ...all, qualifyColumns: false });
-    expect(requestOptions.load.options).toEqual({
-      transaction: false,
-      associative: false,
-      blobArray: false,
-      qualifyColumns: false,
-      exact: true,
-      rowsMax: 7,
-      valueBytesMax: 8,
-      pretty: true,
-      timings: true,
-      raftIndex: false,
-      dbTimeoutMs: 0,
-    });
+    expect(requestOptions.query.options).toEqual(optionsOf(all));
+    expect(requestOptions.request.options).toEqual(optionsOf(all));
+    expect(requestOptions.execute.options).toEqual(optionsOf({ ...all, qualifyColumns: false }));
+    expect(requestOptions.load.options).toEqual(
+      optionsOf({
+        transaction: false,
+        associative: false,
+        blobArray: false,
+        qualifyColumns: false,
+        exact: true,
+        rowsMax: 7,
+        valueBytesMax: 8,
+        pretty: true,
+        timings: true,
+        raftIndex: false,
+        dbTimeoutMs: 0,
+      }),
+    );
     expect(requestOptions.query.linearizableTimeoutMs).toBe(3000);
     expect(requestOptions.request.linearizableTimeoutMs).toBe(3000);
     expect(requestOptions.execute).toMatchObject({
@@ -275,7 +283,7 @@ describe("URL parameter values", () => {
     expect(parsed(query).requestOptions.query.linearizableTimeoutMs).toBe(linearizableTimeoutMs);
   });
   test("a negative db_timeout disables the SQL timeout", () => {
-    expect(parsed("db_timeout=-1s").requestOptions.query.options.dbTimeoutMs).toBe(0);
+    expect(parsed("db_timeout=-1s").requestOptions.query.options.limits.dbTimeoutMs).toBe(0);
   });
   test.each([
     ["none", "none"],
@@ -322,7 +330,7 @@ describe("URL parameter values", () => {
     expect(Object.isFrozen(parameters.tables)).toBe(true);
     for (const requestOptions of Object.values(parameters.requestOptions)) {
       expect(Object.isFrozen(requestOptions)).toBe(true);
-      expect(Object.isFrozen(requestOptions.options)).toBe(true);
+      expect([requestOptions.options, ...Object.values(requestOptions.options)].every(Object.isFrozen)).toBe(true);
     }
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Refusal, Reply } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
+import { plainFailure, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "../routes/fake-node.ts";
 
 const json = "application/json; charset=utf-8";
@@ -106,7 +106,13 @@ describe("GET", () => {
     expect(await response.text()).toBe("query not specified\n");
     expect(node.calls).toEqual([]);
     await node.get("/db/sql?q=x&pretty&timings");
-    expect(node.asked).toEqual({ format: "text", body: bytesOf("x"), pretty: true, timings: true });
+    expect(node.asked).toEqual({
+      ...plainOptions.target,
+      format: "text",
+      body: bytesOf("x"),
+      pretty: true,
+      timings: true,
+    });
   });
 });
 

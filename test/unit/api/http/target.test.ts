@@ -70,7 +70,7 @@ test("URLs that differ only in the database name are parsed once, and don't evic
   const plain = targets.read("http://h/db/query?q=1");
   for (let nth = 0; nth < 1_000; nth++) {
     const { parameters, rawQuery } = targets.read(`http://h/db/query?pretty&db=n${nth}&q=db=x`);
-    expect(parameters.ok && [parameters.value.requestOptions.query.options.database, rawQuery]).toEqual([
+    expect(parameters.ok && [parameters.value.requestOptions.query.options.target.database, rawQuery]).toEqual([
       `n${nth}`,
       `pretty&db=n${nth}&q=db=x`,
     ]);

@@ -38,7 +38,7 @@ async function statusOf(node: FakeNode, method: string, path: string, more = "")
 
 function optionsIn({ argument }: Call): DatabaseChoice {
   const call = Object(argument);
-  return call.requestOptions?.options ?? call.options ?? call;
+  return (call.requestOptions?.options ?? call.options)?.target ?? call;
 }
 
 /** Returns the part of a call that chooses its database. */

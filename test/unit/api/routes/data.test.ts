@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Refusal } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
+import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, streamOf, textOf } from "./fake-node.ts";
 
 const file = `SQLite format 3\0${"p".repeat(1000)}`;
@@ -30,7 +31,7 @@ describe("/db/backup", () => {
     async (query, call, type) => {
       const node = new FakeNode();
       const response = await node.get(`/db/backup${query}`);
-      expect(node.asked).toEqual({ ...call, timeoutMs: 600_000, redirect: false });
+      expect(node.asked).toEqual({ ...plainOptions.target, ...call, timeoutMs: 600_000, redirect: false });
       expect(response.status).toBe(200);
       expect(response.headers.get("content-type")).toBe(type);
       expect(response.headers.has("content-disposition")).toBe(false);

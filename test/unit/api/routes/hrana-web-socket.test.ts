@@ -277,7 +277,7 @@ const hello = (jwt: string): Json => ({ type: "hello", jwt });
 const submitted = ({ node }: Client): readonly unknown[] =>
   node.calls
     .filter(({ name }) => name === "submit")
-    .map(({ argument }) => (argument as StatementCall).requestOptions.options.database);
+    .map(({ argument }) => (argument as StatementCall).requestOptions.options.target.database);
 
 test("a request runs with the hello before it, and its stream keeps that database", async () => {
   const client = new Client([], { authorizer: tenants }).say(hello("a")).ask(open, execute("for a"));

@@ -19,7 +19,7 @@ test.each([
   expect((await node.post("/db/load", sql)).status).toBe(200);
   expect(calls).toHaveLength(count);
   for (const check of calls.slice(1))
-    expect(check).toMatchObject({ requestOptions: { options: { dbTimeoutMs: 5000 } } });
+    expect(check).toMatchObject({ requestOptions: { options: { limits: { dbTimeoutMs: 5000 } } } });
 });
 
 test("the check after a load gives up on a very long answer", async () => {

@@ -25,6 +25,7 @@ import {
   writeValue,
 } from "../../../../src/core/peers/wire/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
+import { optionsOf, withTarget } from "../../../../src/core/sql/results/mod.ts";
 
 const overTheWire = (head: HeadValue): unknown => {
   const unpacked = unpackHead(packHead(head).slice());
@@ -32,25 +33,26 @@ const overTheWire = (head: HeadValue): unknown => {
   return unpacked.value;
 };
 
+const given = {
+  transaction: true,
+  associative: false,
+  blobArray: true,
+  qualifyColumns: false,
+  exact: true,
+  rowsMax: 49_999_999,
+  valueBytesMax: 50_000_000,
+  pretty: true,
+  timings: false,
+  raftIndex: true,
+  dbTimeoutMs: 12,
+};
 const requestOptions: CallArguments["statements"]["requestOptions"] = {
   timeoutMs: 30_000,
   level: "weak",
   freshnessMs: -1,
   freshnessStrict: true,
   linearizableTimeoutMs: 1000.5,
-  options: {
-    transaction: true,
-    associative: false,
-    blobArray: true,
-    qualifyColumns: false,
-    exact: true,
-    rowsMax: 49_999_999,
-    valueBytesMax: 50_000_000,
-    pretty: true,
-    timings: false,
-    raftIndex: true,
-    dbTimeoutMs: 12,
-  },
+  options: optionsOf(given),
 };
 const ask = { first: 257, hashes: new BigUint64Array([0n, 1n, 2n ** 64n - 1n]) };
 
@@ -73,17 +75,17 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   pipeline: { kind: kinds.request.cursor, requestOptions, write: null },
   databases: {
     kind: kinds.execute.json,
-    requestOptions: { ...requestOptions, options: { ...requestOptions.options, database: "acme", isConfined: true } },
+    requestOptions: { ...requestOptions, options: optionsOf({ ...given, database: "acme", isConfined: true }) },
     write: null,
   },
   import: {
     kind: kinds.execute.json,
     requestOptions: {
       ...requestOptions,
-      options: {
-        ...requestOptions.options,
+      options: optionsOf({
+        ...given,
         idempotencyKey: { key: "0:k", seq: null, outer: { digest: "1f", answer: "{}" } },
-      },
+      }),
     },
     write: null,
   },
@@ -92,8 +94,8 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     kind: kinds.execute.batch,
     requestOptions: {
       ...requestOptions,
-      options: {
-        ...requestOptions.options,
+      options: optionsOf({
+        ...given,
         outbox: {
           file: "a".repeat(32),
           account: "0".repeat(32),
@@ -101,7 +103,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
           isLastTry: true,
           format: "single",
         },
-      },
+      }),
     },
     write: null,
   },
@@ -119,7 +121,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     kind: kinds.request.single,
     requestOptions: {
       ...requestOptions,
-      options: { ...requestOptions.options, idempotencyKey: { key: "0:é", seq: 2 ** 53 - 1 } },
+      options: optionsOf({ ...given, idempotencyKey: { key: "0:é", seq: 2 ** 53 - 1 } }),
     },
     write: null,
   },
@@ -307,7 +309,7 @@ test("result format options are encoded in a numeric RPC field", () => {
   expect(fields[3]).toBeTypeOf("number");
   // A positive number means no options.
   expect(readArguments("statements", fields.with(3, 5))).toMatchObject({
-    value: { requestOptions: { options: { exact: false, rowsMax: 0, valueBytesMax: 0 } } },
+    value: { requestOptions: { options: { output: { exact: false, rowsMax: 0, valueBytesMax: 0 } } } },
   });
 });
 
@@ -480,7 +482,7 @@ test.each([
 ])("a request that may move to a session keeps its result limits of %i", (limit, mayMove) => {
   const limited = {
     ...requestOptions,
-    options: { ...requestOptions.options, exact: true, rowsMax: limit, valueBytesMax: limit },
+    options: optionsOf({ ...given, exact: true, rowsMax: limit, valueBytesMax: limit }),
   };
   const written = writeArguments("pipeline", {
     kind: kinds.request.pipeline,
@@ -493,11 +495,11 @@ test.each([
 
 test.each([true, false])("a strict call with isExtensible %s differs only in an existing field", (isExtensible) => {
   const example = argumentExamples.databases;
-  const strict = { ...example.requestOptions, options: { ...example.requestOptions.options, isStrict: true } };
+  const strict = { ...example.requestOptions, options: withTarget(example.requestOptions.options, { isStrict: true }) };
   const marked = [writeArguments("databases", { ...example, requestOptions: strict, isExtensible })].flat();
   expect(marked.with(7, requestOptions.linearizableTimeoutMs)).toEqual([writeArguments("databases", example)].flat());
   const read = readArguments("databases", overTheWire(marked));
-  expect(read).toMatchObject({ value: { requestOptions: { options: { isStrict: true } } } });
+  expect(read).toMatchObject({ value: { requestOptions: { options: { target: { isStrict: true } } } } });
   expect(read.ok && read.value.isExtensible === true).toBe(isExtensible);
 });
 
@@ -508,12 +510,7 @@ test.each([undefined, "v1", "v2"] as const)(
     for (const [isExtensible, isStrict, pretty] of Array.from({ length: 8 }, (_, n) =>
       [1, 2, 4].map((bit) => (n & bit) !== 0),
     )) {
-      const options = {
-        ...example.requestOptions.options,
-        errors,
-        pretty: pretty === true,
-        ...(isStrict && { isStrict }),
-      };
+      const options = optionsOf({ ...given, ...example.requestOptions.options.target, errors, pretty, isStrict });
       const args = {
         ...example,
         requestOptions: { ...example.requestOptions, options },
@@ -529,20 +526,20 @@ test.each([undefined, "v1", "v2"] as const)(
 );
 
 test("an export from a node of 0.8.0, which has no mark, gets no error_v2", () => {
-  const options = { ...requestOptions.options, pretty: false };
+  const options = optionsOf({ ...given, pretty: false });
   const fields = [
     writeArguments("statements", { ...argumentExamples.statements, requestOptions: { ...requestOptions, options } }),
   ].flat();
   expect(readArguments("statements", fields.with(7, 10_000))).toMatchObject({
-    value: { requestOptions: { options: { errors: "v1" } } },
+    value: { requestOptions: { options: { output: { errors: "v1" } } } },
   });
 });
 
 test("the writes of /outbox are strict even if their hub has not marked them", () => {
   const outbox = { file: "a".repeat(32), account: "0".repeat(32), after: 0, isLastTry: false, format: "json" } as const;
-  const unmarked = { ...requestOptions, options: { ...requestOptions.options, outbox } };
+  const unmarked = { ...requestOptions, options: optionsOf({ ...given, outbox }) };
   const written = writeArguments("outbox", { ...argumentExamples.outbox, requestOptions: unmarked });
   expect(readArguments("outbox", overTheWire(written))).toMatchObject({
-    value: { requestOptions: { options: { isStrict: true } } },
+    value: { requestOptions: { options: { target: { isStrict: true } } } },
   });
 });

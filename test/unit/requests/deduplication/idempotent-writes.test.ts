@@ -9,7 +9,8 @@ import {
 import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import type { GivenOptions } from "../../../../src/core/sql/results/mod.ts";
+import { optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 import { HostDouble } from "../local/host-double.ts";
 
@@ -36,10 +37,10 @@ const tokenOf = (more: Partial<ForwardAttempt> = {}): ForwardAttempt => ({
   ...more,
 });
 const retry = tokenOf({ isRetry: true });
-const workWith = (options: Partial<typeof plainOptions> = {}): StatementWork => ({
+const workWith = (options: GivenOptions = {}): StatementWork => ({
   kind: kinds.execute.json,
   body: bytes(`["INSERT INTO foo VALUES(1)"]`),
-  requestOptions: { options: { ...plainOptions, ...options }, level: "weak", freshnessMs: 0, freshnessStrict: false },
+  requestOptions: { options: optionsOf(options), level: "weak", freshnessMs: 0, freshnessStrict: false },
 });
 
 /** Formats an outcome as its type and text. */

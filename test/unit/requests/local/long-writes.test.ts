@@ -2,12 +2,12 @@ import { expect, test, vi } from "vitest";
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { internalOptions, ownCaller } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import { HostDouble } from "./host-double.ts";
 
 function startWrite(host: HostDouble): StatementTask {
   const body = new TextEncoder().encode(`["DELETE FROM t"]`);
-  const requestOptions = internalOptions("weak", { ...plainOptions, database: "a" });
+  const requestOptions = internalOptions("weak", optionsOf({ database: "a" }));
   const task = new StatementTask(host, { kind: kinds.execute.json, body, requestOptions }, ownCaller, () => {});
   task.run();
   return task;

@@ -3,7 +3,7 @@ import { encodeContinuation, nodeId, type TableRules, term } from "../../../../s
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { codeOfStatus, failureOfBody } from "../../../../src/core/sql/results/mod.ts";
+import { codeOfStatus, failureOfBody, optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import { beginCancelToken, type SessionCommand } from "../../../../src/core/storage/work/mod.ts";
 import { caller, changedPages, Leader, replyOf, requestOptions, workOf } from "./leader-double.ts";
 
@@ -178,7 +178,7 @@ test("a transaction that took the write lock from a timed-out one loses it only 
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
 });
 
-const limited = { ...requestOptions, options: { ...requestOptions.options, tableRules: "{}" as TableRules } };
+const limited = { ...requestOptions, options: optionsOf({ tableRules: "{}" as TableRules }) };
 
 test.for([
   ["a user who may change the schema", true, {}],

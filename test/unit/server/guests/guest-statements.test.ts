@@ -5,7 +5,7 @@ import { type CallArguments, readArguments, writeArguments } from "../../../../s
 import { checkStatements, onlyAtHub } from "../../../../src/core/server/guests/guest-statements.ts";
 import { internalOptions, oneDatabaseRefusals } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { withKey } from "../../../../src/core/sql/results/mod.ts";
+import { optionsOf, withKey } from "../../../../src/core/sql/results/mod.ts";
 import { falseCalls } from "../../../support/false-calls.ts";
 import { Rng } from "../../../support/rng.ts";
 
@@ -44,7 +44,7 @@ test.each([
   ["0:quolite-at-12", 3, "0:quolite-at-12"],
 ])("the key %s with the number %s becomes %s", (sent, seq, key) => {
   expect(check(keyed(sent, seq))).toMatchObject({
-    value: { requestOptions: { options: { idempotencyKey: { key, seq } } } },
+    value: { requestOptions: { options: { once: { idempotencyKey: { key, seq } } } } },
   });
 });
 
@@ -54,9 +54,9 @@ test("a guest doesn't choose its forward ID, which stays the same under a new to
 });
 
 test("the statements of a bound guest are confined to its database, and must name none", () => {
-  const options = { database: "acme", identity: 7, isConfined: true };
+  const options = { target: { database: "acme", identity: 7, isConfined: true } };
   expect(check({}, "", tillOf("acme", 7))).toMatchObject({ value: { requestOptions: { options } } });
-  const requestOptions = internalOptions("weak", { ...plain.requestOptions.options, database: "other" });
+  const requestOptions = internalOptions("weak", optionsOf({ database: "other" }));
   expect(check({ requestOptions }, "", tillOf("acme", 7))).toEqual({
     ok: false,
     error: oneDatabaseRefusals.namedDatabase,
@@ -82,7 +82,7 @@ test("the leader gets bounded timeouts and no hidden option through a follower",
       if (!checked.ok) continue;
       expect(readArguments(name, writeArguments(name, checked.value))).toEqual(checked);
       const { timeoutMs, options } = checked.value.requestOptions;
-      expect([timeoutMs, options.dbTimeoutMs].every((ms) => ms >= 0 && ms < 2 ** 31)).toBe(true);
+      expect([timeoutMs, options.limits.dbTimeoutMs].every((ms) => ms >= 0 && ms < 2 ** 31)).toBe(true);
     }
   };
   await fc.assert(fc.property(fc.nat(), relay), { numRuns: 200 });

@@ -3,14 +3,14 @@ import { leaseId, type TableRules } from "../../../../src/core/base/mod.ts";
 import type { CallArguments } from "../../../../src/core/peers/wire/mod.ts";
 import { isAllowed } from "../../../../src/core/server/handlers/peer-service.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { type DatabaseChoice, optionsOf } from "../../../../src/core/sql/results/mod.ts";
 
 const statements = (choice: DatabaseChoice): CallArguments["statements"] => ({
   kind: kinds.execute.json,
   write: null,
   requestOptions: {
     ...{ timeoutMs: 1, level: "weak", freshnessMs: 0, freshnessStrict: false, linearizableTimeoutMs: 1 },
-    options: { ...plainOptions, ...choice },
+    options: optionsOf({ ...choice }),
   },
 });
 

@@ -2,12 +2,12 @@ import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import type { BodyFormat, StatementEndpoint } from "../../../../src/core/sql/kinds/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { type ParsedBody, parseBody } from "../../../../src/core/sql/request/mod.ts";
+import type { GivenOptions } from "../../../../src/core/sql/results/mod.ts";
 import {
   type GroupRunResult,
-  plainOptions,
+  optionsOf,
   type ReadRun,
   type RunLimit,
-  type StatementOptions,
   type StopReason,
   type TransactionScope,
 } from "../../../../src/core/sql/results/mod.ts";
@@ -15,7 +15,7 @@ import { loadSqlite, type SqlConnection, type Sqlite } from "../../../../src/cor
 import { MemorySnapshots, MemoryStore } from "../sqlite/memory-store.ts";
 import { wasm } from "../sqlite/sqlite-fixture.ts";
 
-export type Options = Partial<StatementOptions>;
+export type Options = GivenOptions;
 
 /** A clock that tests control. Each reading takes `stepMs`. */
 export class TestClock {
@@ -106,7 +106,7 @@ export class TestDatabase {
     return this.writes.runWrite(
       kinds[endpoint].text,
       body,
-      { ...plainOptions, errors: "v1", ...options },
+      optionsOf({ errors: "v1", ...options }),
       surroundings,
       this.#limit(),
     );
@@ -116,7 +116,7 @@ export class TestDatabase {
     const run = this.reads.startRead(
       kinds[endpoint].text,
       body,
-      { ...plainOptions, errors: "v1", ...options },
+      optionsOf({ errors: "v1", ...options }),
       this.#limit(),
     );
     return "to" in run ? "not-read-only" : run;

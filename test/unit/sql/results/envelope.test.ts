@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { analyse } from "../../../../src/core/sql/executor/mod.ts";
-import { errorBody, withRaftIndex } from "../../../../src/core/sql/results/mod.ts";
+import { errorBody, optionsOf, withRaftIndex } from "../../../../src/core/sql/results/mod.ts";
 import { bodyOf, startSqlite, TestDatabase } from "../executor/database.ts";
 
 const sqlite = await startSqlite();
@@ -46,7 +46,9 @@ describe("/db/sql", () => {
       "PRAGMA case_sensitive_like=1",
     ]);
     const { reader, clock } = database;
-    expect(text(analyse(reader, clock, body, { pretty: false, timings: false }, { stopReason: () => null }))).toBe(
+    expect(
+      text(analyse(reader, clock, body, optionsOf({ pretty: false, timings: false }), { stopReason: () => null })),
+    ).toBe(
       `{"results":[${[
         '{"original":"INSERT INTO foo(v) VALUES(RANDOM())","rewritten":"INSERT INTO foo(v) VALUES(RANDOM())"}',
         '{"original":"SELECT ?","rewritten":"SELECT ?"}',
@@ -59,7 +61,11 @@ describe("/db/sql", () => {
     expect(database.query(["SELECT 'a' LIKE 'A'"])).toContain("[[1]]");
     clock.stepMs = 1;
     expect(
-      text(analyse(reader, clock, bodyOf(["SELECT 1"]), { pretty: true, timings: true }, { stopReason: () => null })),
+      text(
+        analyse(reader, clock, bodyOf(["SELECT 1"]), optionsOf({ pretty: true, timings: true }), {
+          stopReason: () => null,
+        }),
+      ),
     ).toMatch(/\n {4}\],\n {4}"time": 0.001\n\}$/);
   });
 });

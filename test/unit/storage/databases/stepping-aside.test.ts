@@ -4,16 +4,16 @@ import { sqlite } from "../writer/group-fixture.ts";
 import { DatabasesEngine, fill } from "./databases-fixture.ts";
 
 test.for([
-  ["a client's own write steps aside", {}, "move"],
-  ["a write whose follower cannot wait longer keeps the writer", { keepsWriter: true }, "json"],
-] as const)("%s", async ([, options, type]) => {
+  ["a client's own write steps aside", "ordinary", "move"],
+  ["a write whose follower cannot wait longer keeps the writer", "keeps-writer", "json"],
+] as const)("%s", async ([, urgency, type]) => {
   let nowMs = 0;
   const engine = new DatabasesEngine(await sqlite(), false, 4096, { nowMs: () => 0, monotonicMs: () => ++nowMs });
   onTestFinished(() => engine.close());
   engine.create("a");
   engine.in("a", "CREATE TABLE t(v)");
   Atomics.store(engine.cells, WriterCell.yieldAfterMs, 1);
-  const request = engine.request({ sql: [fill(1000), fill(1000)], options: { database: "a", ...options } });
+  const request = engine.request({ sql: [fill(1000), fill(1000)], options: { database: "a" }, urgency });
   expect(JSON.stringify(engine.runRequests([request]))).toContain(`"type":"${type}"`);
   Atomics.store(engine.cells, WriterCell.yieldAfterMs, 0);
   expect(engine.values("a", "SELECT count(*) FROM t")).toEqual([[type === "move" ? 0 : 2000]]);

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { type DatabaseChoice, optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import type { SessionCommand, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import type { Reader, SmallNode } from "../workers/small-node.ts";
 
@@ -39,7 +39,7 @@ export class SessionClient {
     const request = {
       kind: kinds.request.pipeline,
       body,
-      options: { ...plainOptions, ...this.#choice },
+      options: optionsOf({ ...this.#choice }),
       ...batons,
     } as const;
     const { cancelToken } = this.#node.request({ sql: [] });

@@ -2,7 +2,7 @@
 import { isBytes, logIndex, memorySizes, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
 import type { WorkerEvents } from "../../../../src/core/ports/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { optionsOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
@@ -273,9 +273,10 @@ export class PoolHarness {
       id,
       kind: kinds.query.json,
       body: text("[]"),
-      options: database === undefined ? plainOptions : { ...plainOptions, database },
+      options: database === undefined ? plainOptions : optionsOf({ database }),
       cancelToken,
       forwardId: null,
+      urgency: "ordinary",
     });
     this.pool.add(read);
     return read;

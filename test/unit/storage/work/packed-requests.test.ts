@@ -2,23 +2,11 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, requestId } from "../../../../src/core/base/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import type { StatementRequest } from "../../../../src/core/storage/work/mod.ts";
+import { optionsOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { type StatementRequest, urgencies } from "../../../../src/core/storage/work/mod.ts";
 import { packRequests, unpackRequests } from "../../../../src/core/storage/work/packed-requests.ts";
 
-const options = [0, 250].map((dbTimeoutMs) => ({
-  transaction: dbTimeoutMs > 0,
-  associative: false,
-  blobArray: false,
-  qualifyColumns: false,
-  exact: false,
-  rowsMax: 0,
-  valueBytesMax: 0,
-  pretty: false,
-  timings: true,
-  raftIndex: false,
-  dbTimeoutMs,
-}));
+const options = [0, 250].map((dbTimeoutMs) => optionsOf({ transaction: dbTimeoutMs > 0, timings: true, dbTimeoutMs }));
 
 const request: fc.Arbitrary<StatementRequest> = fc.record({
   id: fc.nat().map(requestId),
@@ -28,6 +16,7 @@ const request: fc.Arbitrary<StatementRequest> = fc.record({
     .map((bytes) => bytes.slice()),
   options: fc.constantFrom(...options),
   forwardId: fc.option(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n })),
+  urgency: fc.constantFrom(...urgencies),
   cancelToken: fc.record({ slot: fc.nat(16_383), key: fc.integer({ min: 1, max: 2 ** 30 - 1 }) }),
 });
 
@@ -54,6 +43,7 @@ test("packing requests for a worker thread copies small bodies and transfers lar
     kind: kinds.execute.json,
     cancelToken: { slot: 0, key: 1 },
     forwardId: null,
+    urgency: "ordinary",
   } as const;
   const shared = options[0];
   if (shared === undefined) throw new Error("no options");
@@ -85,6 +75,7 @@ test("packing a commit for a worker thread transfers its large arrays and copies
     options: plainOptions,
     cancelToken: { slot: 0, key: 1 },
     forwardId: 5n,
+    urgency: "urgent",
   } as const;
   const body = changes();
   const { packed, transfer } = packRequests([{ ...head, body }]);

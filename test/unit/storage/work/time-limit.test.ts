@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { liftedTimeoutMs, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { liftedTimeoutMs, optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import { timeoutMsOf, withDefaultTimeout } from "../../../../src/core/storage/work/mod.ts";
 
 test.each([
@@ -15,7 +15,10 @@ test.each([
   { ownMs: liftedTimeoutMs, isConfined: true, limits: { timeoutMs: 20 }, expectedMs: [20, 20, 20] },
 ])("the time limits of a reader, the writer and a session: %j", (row) => {
   const { ownMs = 0, nodeMs = 0, isConfined = false, limits, expectedMs } = row;
-  const request = { kind: kinds.request.json, options: { ...plainOptions, dbTimeoutMs: ownMs, isConfined } };
+  const request = {
+    kind: kinds.request.json,
+    options: optionsOf({ dbTimeoutMs: ownMs, database: "acme", isConfined }),
+  };
   const foundMs = (["reader", "writer", "session"] as const).map((place) => {
     const { options } = withDefaultTimeout(request, { defaultTimeoutMs: nodeMs }, place);
     return timeoutMsOf(options, limits, place);

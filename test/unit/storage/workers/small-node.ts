@@ -6,7 +6,7 @@ import type { Files } from "../../../../src/core/ports/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import type { DatabaseCommand } from "../../../../src/core/sql/request/mod.ts";
-import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { type DatabaseChoice, optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape, EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import type { EntryRows } from "../../../../src/core/storage/rows/mod.ts";
 import {
@@ -143,7 +143,7 @@ export class SmallNode {
     if (this.files === realFiles) rmSync(this.dir, { recursive: true });
   }
 
-  request({ endpoint = "execute", sql, options, forwardId = null }: Ask): StatementRequest {
+  request({ endpoint = "execute", sql, options, forwardId = null, urgency = "ordinary" }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell = { slot: number % 1000, key: number };
     queueCancelToken(this.cells, cell);
@@ -152,9 +152,10 @@ export class SmallNode {
       id: requestId(number),
       kind: isText || endpoint === "load" ? kinds[endpoint].text : kinds[endpoint].json,
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
-      options: { ...plainOptions, errors: "v1", ...options },
+      options: optionsOf({ errors: "v1", ...options }),
       cancelToken: cell,
       forwardId,
+      urgency,
     };
   }
 

@@ -2,7 +2,8 @@ import { createHasher, memorySizes, present, requestId, term } from "../../../..
 import type { Clock } from "../../../../src/core/ports/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
-import { plainOptions, type StatementOptions, type StopReason } from "../../../../src/core/sql/results/mod.ts";
+import type { GivenOptions } from "../../../../src/core/sql/results/mod.ts";
+import { optionsOf, type StopReason } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SqlConnection, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { noReplies } from "../../../../src/core/storage/log/mod.ts";
 import {
@@ -11,6 +12,7 @@ import {
   queueCancelToken,
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
+import type { Urgency } from "../../../../src/core/storage/work/mod.ts";
 import {
   type StatementRequest,
   type UnpackedResult,
@@ -66,8 +68,9 @@ export interface Ask {
   readonly endpoint?: "execute" | "request" | "query" | "load";
   /** Statements, or one SQL string that is sent as plain text. */
   readonly sql: readonly (string | readonly unknown[])[] | string;
-  readonly options?: Partial<StatementOptions>;
+  readonly options?: GivenOptions;
   readonly forwardId?: bigint | null;
+  readonly urgency?: Urgency;
 }
 
 /** A writer with a group runner over storage in memory. */
@@ -93,7 +96,7 @@ export class GroupEngine {
   }
 
   /** Returns a request that is ready to run, with its own cancel token. */
-  request({ endpoint = "execute", sql, options, forwardId = null }: Ask): StatementRequest {
+  request({ endpoint = "execute", sql, options, forwardId = null, urgency = "ordinary" }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell: CancelToken = { slot: number % 1000, key: number };
     queueCancelToken(this.cells, cell);
@@ -102,9 +105,10 @@ export class GroupEngine {
       id: requestId(number),
       kind: isText || endpoint === "load" ? kinds[endpoint].text : kinds[endpoint].json,
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
-      options: { ...plainOptions, errors: "v1", ...options },
+      options: optionsOf({ errors: "v1", ...options }),
       cancelToken: cell,
       forwardId,
+      urgency,
     };
   }
 
@@ -129,7 +133,7 @@ export class GroupEngine {
     const parsed = parseBody(kind.format, body);
     if (!parsed.ok) throw new Error("the test's request is sound");
     const beganMs = clock.monotonicMs();
-    const { dbTimeoutMs } = options;
+    const { dbTimeoutMs } = options.limits;
     const due = (): StopReason | null =>
       dbTimeoutMs > 0 && clock.monotonicMs() - beganMs >= dbTimeoutMs ? "timeout" : null;
     const counters = this.connection.counters();
