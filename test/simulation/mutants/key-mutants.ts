@@ -37,7 +37,7 @@ export const keyMutants: readonly Mutant[] = [
     about: "a request that must run alone leaves its key in the group, and is then taken for its own retry",
     file,
     from: 'if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;',
-    to: `if (outcome.type === "move") this.#store(connection, identity.key, { ...identity, failed: false, size: 0, answer: new Uint8Array() }, found.value === null);
+    to: `if (outcome.type === "rerun") this.#store(connection, identity.key, { ...identity, failed: false, size: 0, answer: new Uint8Array() }, found.value === null);
       if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;`,
     where: { ...alone, uses },
     seedsMax: 40,

@@ -15,7 +15,7 @@ import {
   SettingsHistory,
   ShortReads,
 } from "../../storage/threads/mod.ts";
-import type { FromEngine, ThreadData } from "../../storage/work/mod.ts";
+import { type FromEngine, rerunCounts, type ThreadData } from "../../storage/work/mod.ts";
 import { loadInlineReader } from "../../storage/workers/mod.ts";
 
 export type RecoveredStore = Extract<FromEngine, { type: "recovered" }>;
@@ -116,6 +116,11 @@ export class OpenStore {
   readerData(): ThreadData {
     const { data, memory } = this.#options.readers;
     return { ...data, memory: memory.share() };
+  }
+
+  /** The number of reruns in all threads, by reason. */
+  get reruns(): Readonly<Record<string, number>> {
+    return rerunCounts(this.#options.cancelTokens.flags);
   }
 
   /** Wall-clock time, or 0 if nothing was committed since startup. */

@@ -1,6 +1,6 @@
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { Caller, EndOutcome, EndRemotely, Reply } from "../../service/mod.ts";
-import { type Activity, endedReply, endOutcomeOf, mustMove, Task } from "../local/mod.ts";
+import { type Activity, endedReply, endOutcomeOf, rerunOf, Task } from "../local/mod.ts";
 import type { ForwardedStatements } from "./forwarded-statements.ts";
 import { type LeaderOperation, notLeader } from "./leader-retry.ts";
 
@@ -33,7 +33,8 @@ export class ForwardedTask extends Task {
   finish(last: Reply): Reply {
     this.#statements.count(last);
     if (this.#ending === null) return last;
-    const invitesRetry = last.type === "no-leader" || ("code" in last && last.code === "UNAVAILABLE") || mustMove(last);
+    const invitesRetry =
+      last.type === "no-leader" || ("code" in last && last.code === "UNAVAILABLE") || rerunOf(last) !== null;
     const reply = invitesRetry ? endedReply : last;
     this.#ending.resolve(endOutcomeOf(reply));
     return reply;

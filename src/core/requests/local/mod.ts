@@ -25,7 +25,7 @@ export {
   type UnknownOutcome,
   unsoundReply,
 } from "./refusal-reply.ts";
-export { awaitGate, gateRefusal, leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
+export { awaitGate, gateRefusal, leadsIn, noteRerun, type RequestContext, type WorkOrigin } from "./request-context.ts";
 export type { SqlRequest, StatementWork } from "./request-routing.ts";
 export {
   forSession,
@@ -38,10 +38,10 @@ export {
   mayCommit,
   mayMove,
   movable,
-  mustMove,
   needsSession,
   refusalMsMax,
   refusalMsOf,
+  rerunOf,
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";

@@ -3,7 +3,7 @@ import { type Caller, housekeeper, OwnSql, type Reply, type RequestOptions } fro
 import type { ValuesKind } from "../../sql/kinds/mod.ts";
 import { hasSql } from "../../sql/kinds/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
-import { refusal } from "../../sql/results/mod.ts";
+import { type Rerun, refusal } from "../../sql/results/mod.ts";
 import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -84,14 +84,15 @@ export const refusalMsMax = 500;
 /** Returns the time that a refusal gets to reach a follower, for a request with this timeout. */
 export const refusalMsOf = (timeoutMs: number): number => Math.min(refusalMsMax, timeoutMs / 4);
 
-/** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
-export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failure?.needsSession === true;
+/** Returns the rerun that a stream's request needs if it was rolled back because it left a transaction open, or else null. */
+export const rerunOf = (reply: LocalReply): Rerun<"session"> | null =>
+  reply.type === "json" ? (reply.failure?.rerun ?? null) : null;
 
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ kind, requestOptions }: SqlRequest): boolean =>
   requestOptions.options.once.idempotencyKey !== undefined && !kind.isReadOnly;
 
-/** Returns whether a forwarding node sends a request again, `forSession`, after a reply that says `mustMove`. */
+/** Returns whether a forwarding node sends a request again, `forSession`, after a reply that asks for a rerun. */
 export const mayMove = (work: SqlRequest): boolean => work.kind.isOfStream && !hasKey(work);
 
 /** Marks a request for the leader if it `mayMove`. */

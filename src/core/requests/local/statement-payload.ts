@@ -6,7 +6,7 @@ import type { Urgency } from "../../storage/work/mod.ts";
 import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import type { WorkOrigin } from "./request-context.ts";
-import { mustMove, type SqlRequest, type ValuesWork } from "./request-routing.ts";
+import { rerunOf, type SqlRequest, type ValuesWork } from "./request-routing.ts";
 import type { Task } from "./task.ts";
 
 export type TaskCall = (SqlRequest | ValuesWork) & WorkOrigin;
@@ -80,7 +80,7 @@ export class StatementPayload {
   /** Frees a returned body, or gives it back to a caller that is going to run the request elsewhere. */
   release(reply: LocalReply): void {
     if (this.#returnedBody === null) return;
-    if (reply.type === "not-leader" || mustMove(reply)) this.#call.body = this.#returnedBody;
+    if (reply.type === "not-leader" || rerunOf(reply) !== null) this.#call.body = this.#returnedBody;
     else freeBytes(this.#returnedBody);
   }
 }

@@ -11,11 +11,13 @@
  * A write may be reported as refused only if it can no longer run. Until it is posted, the queue in which it waits decides that.
  * Afterwards this thread and the engine thread race for the cancel token, and only a write whose token was reclaimed is sure to be skipped.
  */
+
 import { isBytes, protocolTexts, type Term } from "../../base/mod.ts";
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { ActivityState } from "../../service/mod.ts";
 import { hasSql, hasType } from "../../sql/kinds/mod.ts";
 import { writtenDatabases } from "../../sql/request/mod.ts";
+import { rerun, type WriteRerun } from "../../sql/results/mod.ts";
 import {
   isStopped,
   type PackedResults,
@@ -54,15 +56,12 @@ type WriteState = { readonly type: "queued" } | InGroup | Aside;
 
 const queued: WriteState = { type: "queued" };
 
-/** Where a write runs next. `slow-writer` is the writer too, after the engine has restarted the write for being slow. */
-export type WriteTarget = "writer" | "slow-writer" | "aside";
-
 /** The request to which a write belongs. It has the ID and the cancel token, and answers the caller. */
 export interface WriteOwner extends Task {
   readonly work: StatementRequest;
   readonly isCommit: boolean;
   /** Restarts a request that has had no effect, unless it was cancelled. */
-  move(target: WriteTarget): void;
+  rerun(next: WriteRerun): void;
   /** Commits the pages of a write that has run aside, as a request of its own. */
   commit(pages: PageChanges): Promise<readonly [LocalReply, Fate]>;
   /** Fails the request if it is still in one of the node's queues. */
@@ -138,9 +137,9 @@ export class WriteTask {
   }
 
   /** Whether the writer has given the write up, which the task learns only when the rest of its group is committed. */
-  get isAboutToMove(): boolean {
+  get isAboutToRerun(): boolean {
     const results = this.#inGroup?.group.results ?? null;
-    return results !== null && unpackResults(results).some(({ id, type }) => id === this.#owner.id && type === "move");
+    return results !== null && unpackResults(results).some(({ id, type }) => id === this.#owner.id && type === "rerun");
   }
 
   get #inGroup(): InGroup | null {
@@ -217,7 +216,7 @@ export class WriteTask {
     }
     const refusal = gateRefusal(this.#host);
     if (refusal !== null) return void this.#owner.finish(refusal, "refused");
-    if (this.#beginsAside) return void this.#owner.move("aside");
+    if (this.#beginsAside) return void this.#owner.rerun(rerun("steps_aside"));
     const nowMs = this.#host.nowMs();
     if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
     const isDirect = hasType(call, "values");
@@ -243,13 +242,13 @@ export class WriteTask {
   }
 
   /** Begins another attempt, after one that had no effect. */
-  restart(target: WriteTarget): void {
-    if (target === "slow-writer" && this.#history === "ordinary") this.#history = "was-slow";
+  restart({ to }: WriteRerun): void {
+    if (to === "group-head" && this.#history === "ordinary") this.#history = "was-slow";
     this.#state = queued;
     this.#lockRequest?.leave();
     this.#lockRequest = null;
     this.#owner.cancelToken = this.#host.cancelTokens.renew(this.#owner.cancelToken);
-    if (target === "aside") void this.#stepAside();
+    if (to === "aside") void this.#stepAside();
     else this.submit();
     this.#host.longWrites.wake();
   }
@@ -272,7 +271,7 @@ export class WriteTask {
     this.#state = queued;
     const mayHaveEffect = fate !== null && fate !== "refused" && fate !== "stopped";
     if (reply !== undefined && mayHaveEffect) owner.finish(reply, fate);
-    else owner.move("writer");
+    else owner.rerun(rerun("back_from_aside"));
   }
 
   /** Interrupts the write if it runs aside. */

@@ -42,6 +42,9 @@ export function addNodeGauges(
       "Reads that this node ran, by thread: main, which is faster, or reader, including backups",
       ({ shortReads, pool }) => byLabel("thread", { main: shortReads.answeredTotal, reader: pool.addedTotal }),
     );
+    counter("quolite_reruns_total", "Requests that were given up in one place and run again, by reason", ({ store }) =>
+      byLabel("reason", store.reruns),
+    );
     gauge("quolite_readers", "Reader threads, by state", ({ pool: { readers, readersInUse } }) => [
       { labels: { state: "busy" }, value: readersInUse },
       { labels: { state: "idle" }, value: readers - readersInUse },

@@ -6,7 +6,7 @@ import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod
 import type { ReadLevel, Reply, RequestOptions, ServiceCall } from "../../service/mod.ts";
 import type { QueriesNote, StatementRow } from "../../sql/statistics/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
-import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
+import type { ThreadData } from "../../storage/work/mod.ts";
 import type { CommitRing } from "./commit-ring.ts";
 import type { Body, Closing, Link, PackedError } from "./link.ts";
 
@@ -49,7 +49,7 @@ export interface ServingData {
 
 /** The settings and the database file with which a thread begins to read. */
 export interface ReadingStart {
-  readonly data: Omit<SqliteData, "wasm"> & StatementSettings;
+  readonly data: Omit<ThreadData, "wasm">;
   readonly base: BaseShape;
 }
 

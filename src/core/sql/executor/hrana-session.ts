@@ -256,7 +256,7 @@ export class HranaSession<Pages> {
     } catch (thrown) {
       const reason = reasonOf(thrown);
       if (this.#isInline) return this.#leave();
-      assert(reason !== "alone", "a session has a transaction of its own");
+      assert(reason === "stopped" || !("to" in reason), "a session has a transaction of its own");
       this.#context.setLimit(null);
       return reason === "stopped" ? { type: reason } : lostStep(reason);
     }

@@ -6,6 +6,7 @@ import {
   isInterrupt,
   isSqlError,
   leftOpenError,
+  rerun,
   type StatementError,
 } from "../results/mod.ts";
 import { type PreparedText, type SqlConnection, type SqlError, type SqlStatement, tempIndex } from "../sqlite/mod.ts";
@@ -238,7 +239,7 @@ export class SessionScope extends Scope {
 
   /** After a commit it is too late to run the request again elsewhere. */
   #leaveMainThread(): void {
-    if (this.#settings.isInline === true && !this.hasCommitted) throw new Halt("alone");
+    if (this.#settings.isInline === true && !this.hasCommitted) throw new Halt(rerun("inline_session"));
   }
 
   beginRequest(requestOptions: SessionOptions, mayWrite: boolean, hasLock: boolean): void {

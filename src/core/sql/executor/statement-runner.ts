@@ -12,14 +12,14 @@ import {
   hranaSqlError,
   isInterrupt,
   type JsonReply,
-  type Move,
-  move,
   noMemoryForResponse,
   plainFailure,
   type ReadRun,
   type ReadStep,
+  type Rerun,
   type RunLimit,
   type RunTally,
+  rerun,
   type StatementOptions,
   type TransactionScope,
   withLoadWarning,
@@ -112,7 +112,7 @@ export class StatementRunner {
     // A load runs some of its statements without the authorizer.
     if (requestKind.isLoad && options.target.tableRules !== undefined)
       return { type: "done", result: failedReply(mayNotLoad) };
-    if (kind === "group" && !mayShare(requestKind, body)) return move("alone");
+    if (kind === "group" && !mayShare(requestKind, body)) return rerun("cannot_share");
     if (kind === "alone") context.connection.resetState();
     // This makes SQLite reject the same statements as on a read-only connection.
     if (isQuery) context.connection.mustRun("PRAGMA query_only=1");
@@ -152,7 +152,7 @@ export class StatementRunner {
     // The savepoint is gone if `OR ROLLBACK` or an interrupt has ended the group's transaction.
     const isUndone =
       context.runWithoutLimit("ROLLBACK TO quolite_replay").ok && context.runWithoutLimit("RELEASE quolite_replay").ok;
-    return isUndone ? { type: "done", result } : move("alone", true);
+    return isUndone ? { type: "done", result } : rerun("cannot_share", true);
   }
 
   /** Commits the transaction that the writes of a group have shared. Returns false if that fails. */
@@ -169,7 +169,7 @@ export class StatementRunner {
     body: ParsedBody,
     options: StatementOptions,
     limit: RunLimit,
-  ): ReadRun | Move<"writer"> {
+  ): ReadRun | Rerun<"writer"> {
     const context = this.#context;
     const { connection } = context;
     connection.setForeignKeys(foreignKeysFor(body, options));
@@ -182,7 +182,7 @@ export class StatementRunner {
       connection.setTableRules(undefined);
       connection.hasStrictNames = false;
       connection.resetState();
-      return move("writer");
+      return rerun("read_writes");
     }
     // If `onlyReads` has prepared a PRAGMA, its setting must not apply to the statements before it.
     connection.settings.reset();
@@ -261,8 +261,8 @@ class Run implements ReadRun {
       return hasSent ? { type: "chunk", bytes: output.take(), state: "more" } : { type: "stream", body: output.take() };
     } catch (thrown) {
       const reason = reasonOf(thrown);
-      assert(reason !== "alone", "a read needs no transaction of its own");
       if (reason === "stopped") return { type: reason };
+      assert(!("to" in reason), "a read needs no transaction of its own");
       return hasSent ? { type: "broken", reason: reason.message } : failedReply(reason);
     }
   }
@@ -285,8 +285,8 @@ class Run implements ReadRun {
 /** Returns the result of a write that has halted. */
 function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResult {
   if (reason === "stopped") return { type: reason };
-  if (scope instanceof GroupScope) return move("alone", !scope.withdraw());
-  assert(reason !== "alone", "a request by itself runs to its end");
+  if (scope instanceof GroupScope) return rerun("cannot_share", !scope.withdraw());
+  assert(!("to" in reason), "a request by itself runs to its end");
   return { type: "undone", result: reason === noMemoryForEntries ? noMemoryForResponse : failedReply(reason) };
 }
 

@@ -1,4 +1,5 @@
 import { parseJson, protocolTexts } from "../../base/mod.ts";
+import { type Rerun, rerun } from "./rerun.ts";
 
 /** Why a request or a statement has failed. Its code determines its status and its effect. */
 export interface Failure {
@@ -7,7 +8,7 @@ export interface Failure {
   readonly code: string;
   readonly extendedCode?: string | undefined;
   /** Set only by `leftOpenError`, whose code other failures share. */
-  readonly needsSession?: true;
+  readonly rerun?: Rerun<"session">;
 }
 
 export type FailureStatus = 400 | 401 | 404 | 408 | 409 | 422 | 500 | 501 | 503;
@@ -80,7 +81,7 @@ export const unknownOutcome = (reason: string): Failure => ({
 export const leftOpenError: Failure = {
   code: "TRANSACTION_UNSUPPORTED",
   message: protocolTexts.leftOpen,
-  needsSession: true,
+  rerun: rerun("needs_session"),
 };
 
 /** The error for a retry whose first answer would have shown one database's data to the users of another. */

@@ -1,6 +1,7 @@
 /** Input and result of running one request's statements. */
 import { garbage } from "../../base/mod.ts";
 import { type JsonReply, type TextReply, unavailable } from "./reply.ts";
+import type { Rerun } from "./rerun.ts";
 
 /** Why a run must stop: its `db_timeout` has expired, or it was cancelled because no client waits for it. */
 export type StopReason = "timeout" | "stopped";
@@ -47,33 +48,10 @@ export const noMemoryForResponse = unavailable(
   "not enough memory for the results of this request (-sql-memory-max): send fewer statements at a time",
 );
 
-/**
- * A redirect: the request has to be rerun elsewhere.
- * - `thread`: on a worker thread, because it may be too slow for the main thread, or has failed there.
- * - `writer`: on the writer, because a reader has found a write in it.
- * - `group`: at the head of a new group, because it is slow and holds up earlier writes.
- * - `aside`: beside the writer, because it is a slow write to a named database and holds up other databases.
- * - `alone`: outside of a group (VACUUM, BEGIN, a full rollback, a deferred foreign key, …).
- */
-export interface Move<To extends MoveTarget> {
-  readonly type: "move";
-  readonly to: To;
-  /** True if the attempt had a cost: changes or an ended transaction that the caller must roll back, or wasted time. */
-  readonly touched: boolean;
-}
-
-type MoveTarget = "thread" | "writer" | "group" | "aside" | "alone";
-
-export const move = <To extends MoveTarget>(to: To, touched = false): Move<To> => ({
-  type: "move",
-  to,
-  touched,
-});
-
 export type GroupRunResult =
   /** In a group, all changes are in the outer transaction and may be committed. */
   | { readonly type: "done"; readonly result: RunResult }
-  | Move<"alone">
+  | Rerun<"alone">
   /** It ran alone and failed as a whole. The caller must roll back all changes, and return this result. */
   | { readonly type: "undone"; readonly result: RunResult }
   /** Interrupted because it was cancelled. The outer transaction may have ended. */

@@ -2,17 +2,30 @@ import type { LogIndex } from "../../base/mod.ts";
 import { DirectRunner } from "../../sql/executor/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
-import { asOwnSql, type DirectRow, type JsonReply, type Move, move, plainOptions } from "../../sql/results/mod.ts";
+import { asOwnSql, type DirectRow, type JsonReply, plainOptions, type Rerun, rerun } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { type ShownDatabase, UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { DirPorts, InlineRequest, RunCounts, SqliteData, StatementSettings } from "../work/mod.ts";
-import { DeadlineExceeded, inline, inlineRead, RefusedStatements, RunCounter, StatementDeadline } from "../work/mod.ts";
+import {
+  countRerun,
+  DeadlineExceeded,
+  type DirPorts,
+  type InlineRequest,
+  inline,
+  inlineRead,
+  RefusedStatements,
+  RunCounter,
+  type RunCounts,
+  type SqliteData,
+  StatementDeadline,
+  type StatementSettings,
+  type ThreadData,
+} from "../work/mod.ts";
 import { SessionWorker } from "./session-worker.ts";
 import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
-export interface InlineReaderOptions extends StatementSettings {
+export interface InlineReaderOptions extends StatementSettings, Pick<ThreadData, "cells"> {
   /** The statement counters that this reader increments. */
   readonly counts: RunCounts;
   /** Lets a read that does little work finish, even if the disk or other processes have made it overdue. */
@@ -26,7 +39,8 @@ export interface DirectRead {
   readonly database?: string | undefined;
 }
 
-export type InlineResult = JsonReply | Move<"thread">;
+/** Null means that the read was not attempted. */
+export type InlineResult = JsonReply | Rerun<"reader"> | null;
 
 /** A read that every database can answer, and that takes the same path as a client's. */
 const warmUpRead: InlineRequest = {
@@ -48,6 +62,7 @@ export class InlineReader extends ReaderView {
   /** Separate, because direct reads have more time. */
   readonly #refusedDirect = new RefusedStatements();
   readonly #counter: RunCounter;
+  readonly #cells: Int32Array;
   readonly #direct: DirectRunner;
   readonly #connections: SnapshotConnections;
   /** Connections for direct reads, which are not limited to short statements. */
@@ -65,6 +80,7 @@ export class InlineReader extends ReaderView {
     const bounds = { ...parts.bounds, resultBytesMax };
     super(sqlite, { ...parts, bounds }, base);
     this.#counter = new RunCounter(parts.counts);
+    this.#cells = parts.cells;
     this.#limit = new StatementDeadline(parts.clock, inlineRead.pausesMax);
     this.sessions = new SessionWorker(this, { ...parts, bounds }, { deadline: new StatementDeadline(parts.clock) });
     this.#direct = new DirectRunner(parts.clock, parts.collector);
@@ -107,7 +123,9 @@ export class InlineReader extends ReaderView {
 
   /** Reads the snapshot `at` within `inlineRead.limitMs`. If it throws, this reader is unusable but the node continues. */
   read(at: LogIndex, request: InlineRequest): InlineResult {
-    return this.#read(at, request, this.#counter);
+    const result = this.#read(at, request, this.#counter);
+    if (result?.type === "rerun") countRerun(this.#cells, result.reason);
+    return result;
   }
 
   /** Opens the connection and parses the schema, by a read that is not counted. Throws like `read`. */
@@ -117,18 +135,18 @@ export class InlineReader extends ReaderView {
 
   #read(at: LogIndex, { kind, body, options }: InlineRequest, counter: RunCounter | null): InlineResult {
     const parsed = parseBody(kind.format, body);
-    if (!parsed.ok || kind.type !== "statements" || kind.isWrite) return move("thread");
+    if (!parsed.ok || kind.type !== "statements" || kind.isWrite) return null;
     const { statements } = parsed.value;
     const { clock, slowMs, collector } = this.parts;
     const beganMs = clock.monotonicMs();
-    if (this.#refused.has(parsed.value, beganMs)) return move("thread");
+    if (this.#refused.has(parsed.value, beganMs)) return null;
     this.#limit.begin(beganMs + inline.openingMs, this.#unstopped);
     collector?.begin();
     let snapshot: SnapshotConnection | null = null;
     try {
       snapshot = this.#connections.take(at);
       const shown = snapshot && showDatabase(snapshot, options.target);
-      if (shown === null) return move("thread");
+      if (shown === null) return null;
       this.#limit.begin(clock.monotonicMs() + inlineRead.limitMs, this.#unstopped);
       const run = shown.runner.startRead(kind, parsed.value, options, this.#limit);
       if (!("to" in run)) {
@@ -153,7 +171,7 @@ export class InlineReader extends ReaderView {
     }
     if (!this.#limit.hasStopped || this.#limit.checks >= inline.checksMin) this.#refused.add(parsed.value, beganMs);
     collector?.retract();
-    return move("thread", true);
+    return rerun("inline_read");
   }
 
   /** Runs a direct read on the snapshot `at` (`DirectRunner`). Returns null after `limitMs`. Throws if SQLite or the disk is broken. */
@@ -181,7 +199,10 @@ export class InlineReader extends ReaderView {
       this.#closeDirect();
     }
     if (rows !== null) this.#counter.add(kinds.query.json, false, 1);
-    else collector?.retract();
+    else {
+      collector?.retract();
+      countRerun(this.#cells, "inline_read");
+    }
     return rows;
   }
 

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
-import { type InlineBudget, inlineSession, type SessionCommand } from "../work/mod.ts";
+import { countRerun, type InlineBudget, inlineSession, type SessionCommand } from "../work/mod.ts";
 import { type ReaderSession, type SessionEvents, snapshotTooOld } from "./reader-thread.ts";
 import type { InlineReadWorker, ShortReads } from "./short-reads.ts";
 
@@ -16,6 +16,8 @@ interface InlineSessionParts {
   readonly isEmbedded: boolean;
   /** Is charged for a request that had to be abandoned. */
   readonly budget: InlineBudget;
+  /** The cells of the cancel tokens. */
+  readonly cells: Int32Array;
   readonly events: SessionEvents;
   newest(): LogIndex;
   /** Opens a session on the same snapshot in a reader thread. */
@@ -75,6 +77,7 @@ export class InlineSession implements ReaderSession {
     else if (step === null || step.type === "stopped" || (step.type === "done" && step.reply.failure !== null)) {
       const moved = reads.scheduler.attempt(() => worker.takeOut(id));
       budget.add(startedMs, clock.monotonicMs());
+      countRerun(this.#parts.cells, "inline_session");
       this.#moved = moved && this.#parts.openInThread();
       // Pinning a snapshot delivers the overdue ticks of a node that was paused, which can end the transaction.
       if (this.#state === "left") return void this.#moved?.command({ type: "end" }, false);

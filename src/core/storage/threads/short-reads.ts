@@ -123,11 +123,11 @@ export class ShortReads {
     try {
       if (!this.#addFrames(reader)) return null;
       const result = reader.read(this.#framesThrough, work);
-      if (result.type === "json" || !result.touched) {
+      if (result?.type !== "rerun") {
         const endedMs = clock.monotonicMs();
         this.#leftMs = leftMs - (endedMs - startedMs);
         if (endedMs - startedMs > inlineRead.limitMs) this.#chargeDiskWait(startedMs, endedMs);
-        if (result.type !== "json") return null;
+        if (result === null) return null;
         this.answeredTotal++;
         this.#readMs += (Math.min(endedMs - startedMs, 4 * inlineRead.sharedMsMin) - this.#readMs) / 32;
         this.#isCold = false;

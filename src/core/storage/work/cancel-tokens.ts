@@ -1,3 +1,4 @@
+import { rerunReasons } from "../../sql/results/mod.ts";
 import { createCells } from "./shared-cells.ts";
 
 /**
@@ -25,13 +26,16 @@ export const WriterCell = {
   batchPlace: cancelTokensMax + 2,
 } as const;
 
+/** The last cells count the reruns for each reason (`countRerun`). */
+export const firstRerunCell = cancelTokensMax + Object.keys(WriterCell).length;
+
 const stopped = 0;
 const queued = (key: number): number => key * 2;
 const running = (key: number): number => key * 2 + 1;
 
 /** Creates the shared cells. The main thread owns them and passes the buffer to every worker. */
 export function createCancelTokens(): Int32Array<SharedArrayBuffer> {
-  return createCells(cancelTokensMax + Object.keys(WriterCell).length);
+  return createCells(firstRerunCell + rerunReasons.length);
 }
 
 /** Atomically claims the request for a worker. Returns false if the main thread has cancelled or reclaimed it. */

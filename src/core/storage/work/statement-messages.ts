@@ -5,11 +5,11 @@ import {
   failedReply,
   failureOfText,
   type JsonReply,
-  type Move,
   type RunResult,
   refusal,
   type StatementOptions,
   type TextReply,
+  type WriteRerun,
 } from "../../sql/results/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
 import type { PageChanges } from "./page-changes.ts";
@@ -65,12 +65,12 @@ interface RequestHead {
   readonly urgency: Urgency;
 }
 
-/** A thread's result for a request: a reply, the start of a stream, a redirect to the writer, or results of live queries. */
+/** A thread's result for a request: a reply, the start of a stream, a rerun as a write, or results of live queries. */
 export type ThreadResult =
   | RunResult
   /** The first bytes of a large body. Streams can't be passed between threads, so the rest follows as `chunk` messages. */
   | { readonly type: "stream"; readonly body: Uint8Array<ArrayBuffer>; readonly statements?: number }
-  | Move<"writer" | "group" | "aside">
+  | WriteRerun
   | ({ readonly type: "watched" } & WatchedResults);
 
 /** The parts of a request that affect its result. */

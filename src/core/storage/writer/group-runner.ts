@@ -5,8 +5,17 @@ import { encodeErrors, notBegun, parseBatch, parseBody, refusedBody } from "../.
 import { type GroupRunResult, hranaSqlError, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, UnusableConnection } from "../../sql/sqlite/mod.ts";
 import type { Storage, TransactionChanges } from "../files/mod.ts";
-import type { PackedResults, StatementSettings, WorkRequest } from "../work/mod.ts";
-import { beginCancelToken, longBodyBytes, RequestLimit, ResultPacker, withDefaultTimeout } from "../work/mod.ts";
+import {
+  beginCancelToken,
+  countRerun,
+  longBodyBytes,
+  type PackedResults,
+  RequestLimit,
+  ResultPacker,
+  type StatementSettings,
+  type WorkRequest,
+  withDefaultTimeout,
+} from "../work/mod.ts";
 import type { InlineJobs } from "./inline-jobs.ts";
 import {
   abortMessageOf,
@@ -110,7 +119,7 @@ const hasSlowHead = ([first, second]: readonly Job[]): boolean =>
 /**
  * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split into
  * stretches: either several requests in one outer transaction, or a single request on its own. Each stretch that changes data
- * becomes one log entry. A request that can't share a transaction (`Move`) ends its stretch; if it has already had an effect, the
+ * becomes one log entry. A request that can't share a transaction (`Rerun`) ends its stretch; if it has already had an effect, the
  * stretch is rolled back and rerun without it. So a request runs at most once more than necessary.
  *
  * If SQLite crashes or the watchdog aborts it, the stretch is rolled back too: the running request fails, and the others run again.
@@ -189,7 +198,7 @@ export class GroupRunner {
     for (const job of jobs) {
       const { id, body } = job.request;
       packJob(this.#packer, job);
-      const runsAgain = job.state.type === "requeued" || restartOf(job) !== null;
+      const runsAgain = job.state.type === "rerun" || restartOf(job) !== null;
       if (runsAgain) this.#parts.collector?.retract(job.attempt);
       if (!isBytes(body) || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
@@ -308,9 +317,9 @@ export class GroupRunner {
   #runShared(job: Job, group: Group, at: number): SharedEnd | null {
     if (!this.#leaveFor(job.request.options.target.database, group, at)) return spoiled;
     const outcome = this.#runJob(job, group, "group");
-    if (outcome.type === "move") {
+    if (outcome.type === "rerun") {
       isolate(job);
-      return !outcome.touched && this.#writer.connection.inTransaction ? { type: "open", next: at } : spoiled;
+      return !outcome.needsRollback && this.#writer.connection.inTransaction ? { type: "open", next: at } : spoiled;
     }
     if (job.result.type !== "stopped") return null;
     settle(job, stoppedResult);
@@ -333,7 +342,7 @@ export class GroupRunner {
     // A named database's pages are rows, which may only be written inside a transaction of the default database.
     if (isNested(job)) this.#writer.connection.mustRun("BEGIN");
     const outcome = this.#runJob(job, group, "alone");
-    assert(outcome.type !== "move", "a request by itself is judged");
+    assert(outcome.type !== "rerun", "a request by itself is judged");
     const isUndone = job.result.type === "stopped" || outcome.type === "undone";
     if (isUndone) settleFailure(job, job.result, job.limit?.stopReason() === "timeout");
     else if (isNested(job)) {
@@ -360,7 +369,7 @@ export class GroupRunner {
   #runJob(job: Job, group: Group, scope: TransactionScope): GroupRunResult {
     const { inline } = group;
     const outcome = inline === null ? this.#runInEngine(job, group, scope) : inline.run(job, this.#writer, scope);
-    if (outcome.type !== "move") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
+    if (outcome.type !== "rerun") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
     if (job.result.type === "json") group.resultBytes += job.result.body.length;
     return outcome;
   }
@@ -369,7 +378,11 @@ export class GroupRunner {
     const limit = present(job.limit, "the job has begun");
     group.running = job;
     if (hasHugeBody(job)) this.#storage.writerStore.pending.spillEarly();
+    const reason = job.rerunReason ?? (job.record === null ? null : "commit_replay");
+    if (reason !== null && job.state.type === "pending") countRerun(this.#parts.cells, reason);
+    job.rerunReason = "rolled_back";
     const outcome = this.#jobs.run(job, scope, limit);
+    if (outcome.type === "rerun") job.rerunReason = outcome.reason;
     group.running = null;
     group.isSlow ||= limit.elapsedMs >= slowMs;
     return outcome;

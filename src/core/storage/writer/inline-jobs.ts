@@ -5,8 +5,8 @@ import { type ParsedBody, parseBody } from "../../sql/request/mod.ts";
 import {
   commitResult,
   type GroupRunResult,
-  move,
   type RunTally,
+  rerun,
   type TransactionScope,
 } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
@@ -24,7 +24,7 @@ import type { Writer } from "./writer.ts";
 
 type InlineJobParts = KeyParts & Pick<DirPorts, "collector"> & Pick<StatementSettings, "slowMs">;
 
-const unsuitable: GroupRunResult = move("alone", true);
+const unsuitable: GroupRunResult = rerun("cannot_share", true);
 /** The caller of a direct write gets `Job.effect` instead of this reply. */
 const directOutcome: GroupRunResult = { type: "done", result: commitResult(null) };
 

@@ -1,13 +1,13 @@
 /**
  * The states of a write request in its group, and the rule for what the writer does with it next.
  *
- *     pending -> storing-failure -> settled or requeued
- *     pending -> settled or requeued
+ *     pending -> storing-failure -> settled or rerun
+ *     pending -> settled or rerun
  *
  * Running a job doesn't change its state, because another job may still roll their transaction back, and then it runs again. A group
  * always ends, because each rollback moves a job to a later state, or from `shared` to `alone`, and nothing moves it back.
  */
-import type { JsonReply } from "../../sql/results/mod.ts";
+import type { JsonReply, WriteRerun } from "../../sql/results/mod.ts";
 
 /** Whether a job may share a transaction with others. */
 type Isolation = "shared" | "alone";
@@ -21,8 +21,8 @@ export type JobState =
   | OpenState
   /** Its result is final. `isLogged` means that its changes, if it has any, are in the log. */
   | { readonly type: "settled"; readonly isLogged: boolean }
-  /** It has had no effect. The main thread submits it again: like a new write, at the head of a group, or beside the writer. */
-  | { readonly type: "requeued"; readonly to: "writer" | "group" | "aside" };
+  /** It has had no effect. The main thread submits it again. */
+  | WriteRerun;
 
 /** The transaction that the jobs of a stretch share. */
 export interface SharedTransaction {

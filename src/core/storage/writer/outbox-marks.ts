@@ -18,8 +18,8 @@ import {
 } from "../../sql/request/mod.ts";
 import {
   type GroupRunResult,
-  move,
   type OutboxBatch,
+  rerun,
   type TransactionScope,
   unavailable,
 } from "../../sql/results/mod.ts";
@@ -70,7 +70,8 @@ export function runOutboxBatch(
 
   const outcome = runWrites();
   if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;
-  if (outcome.result.failure !== null) return scope === "group" ? move("alone", true) : { ...outcome, type: "undone" };
+  if (outcome.result.failure !== null)
+    return scope === "group" ? rerun("cannot_share", true) : { ...outcome, type: "undone" };
   const reported: OutboxRun = JSON.parse(decoder.decode(outcome.result.body));
   const run = settleLastTry(reported, batch);
   if (run.count === 0) return answer(before, batch, run.obstacle);
@@ -104,7 +105,7 @@ function answer(
 }
 
 function undo({ message }: SqlError, scope: TransactionScope): GroupRunResult {
-  if (scope === "group") return move("alone", true);
+  if (scope === "group") return rerun("cannot_share", true);
   return { type: "undone", result: unavailable(`the hub can't store the outbox's mark: ${message}`) };
 }
 

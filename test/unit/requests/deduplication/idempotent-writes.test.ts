@@ -263,7 +263,7 @@ describe("the term of a forwarded write", () => {
     const end = run(tokenOf(), new Caller(), work);
     host.cluster.term = term(5);
     const { task } = host;
-    task.result({ type: "move", to: "writer", touched: false });
+    task.result({ type: "rerun", to: "writer", reason: "read_writes", needsRollback: false });
     expect(await end).toBe("not-leader");
     expect(host.requestsOf("write")).toEqual([]);
   });

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { internalOptions, ownCaller } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { optionsOf } from "../../../../src/core/sql/results/mod.ts";
+import { optionsOf, rerun } from "../../../../src/core/sql/results/mod.ts";
 import { HostDouble } from "./host-double.ts";
 
 function startWrite(host: HostDouble): StatementTask {
@@ -46,7 +46,7 @@ test("a command stops waiting for a write that restarts behind an open transacti
   const turn = host.longWrites.after("a", () => {});
   expect(turn.isWaiting).toBe(true);
   write.write.executed();
-  write.move("writer");
+  write.rerun(rerun("back_from_aside"));
   await host.time.pass(0);
   expect(turn.isWaiting).toBe(false);
 });

@@ -3,6 +3,7 @@ import type { Fate } from "../../../../src/core/requests/local/refusal-reply.ts"
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { internalOptions, ownCaller } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
+import { rerun } from "../../../../src/core/sql/results/mod.ts";
 import { beginCancelToken } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble } from "./host-double.ts";
 
@@ -29,7 +30,7 @@ test.each([
     group: () => task.write.grouped({ tasks: [task], results: null }),
     post: () => task.write.posted(),
     begin: () => beginCancelToken(host.cancelTokens.flags, task.cancelToken),
-    restart: () => task.move("slow-writer"),
+    restart: () => task.rerun(rerun("slow_in_group")),
   };
   task.run();
   for (const step of steps) actions[step]();

@@ -159,7 +159,7 @@ export class TestDatabase {
 
 export function show(outcome: GroupRunResult): string {
   if (outcome.type === "stopped") return "stopped";
-  if (outcome.type === "move") return outcome.touched ? "alone, touched" : "alone";
+  if (outcome.type === "rerun") return outcome.needsRollback ? "alone, touched" : "alone";
   const { result } = outcome;
   if (result.type === "stopped") return "stopped";
   return result.type === "json" ? new TextDecoder().decode(result.body) : `${result.status} ${result.message}`;

@@ -27,5 +27,5 @@ test.each([
 test("a direct write with a wrong type has no effect that its group could commit", () => {
   const { writer, clock } = open();
   writer.run("BEGIN");
-  expect(new DirectRunner(clock).write(writer, [{ sql: wrongType, values: [], bytes: 0 }])).toEqual([]);
+  expect(new DirectRunner(clock).write(writer, { sql: wrongType, values: [], bytes: 0 }, "group")).toBeNull();
 });

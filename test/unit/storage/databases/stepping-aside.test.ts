@@ -4,7 +4,7 @@ import { sqlite } from "../writer/group-fixture.ts";
 import { DatabasesEngine, fill } from "./databases-fixture.ts";
 
 test.for([
-  ["a client's own write steps aside", "ordinary", "move"],
+  ["a client's own write steps aside", "ordinary", "rerun"],
   ["a write whose follower cannot wait longer keeps the writer", "keeps-writer", "json"],
 ] as const)("%s", async ([, urgency, type]) => {
   let nowMs = 0;
@@ -16,5 +16,5 @@ test.for([
   const request = engine.request({ sql: [fill(1000), fill(1000)], options: { database: "a" }, urgency });
   expect(JSON.stringify(engine.runRequests([request]))).toContain(`"type":"${type}"`);
   Atomics.store(engine.cells, WriterCell.yieldAfterMs, 0);
-  expect(engine.values("a", "SELECT count(*) FROM t")).toEqual([[type === "move" ? 0 : 2000]]);
+  expect(engine.values("a", "SELECT count(*) FROM t")).toEqual([[type === "rerun" ? 0 : 2000]]);
 });

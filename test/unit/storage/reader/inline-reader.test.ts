@@ -35,6 +35,7 @@ async function startQuick(slowMs = Number.POSITIVE_INFINITY): Promise<InlineRead
     foreignKeys: false,
     bounds,
     slowMs,
+    cells: node.cells,
     counts: { ...noResults.counts },
   };
   known = base.index;
@@ -48,8 +49,8 @@ function read(ask: Ask): InlineResult {
 }
 
 function text(end: InlineResult): string {
-  if (end.type === "json") return resultText({ ...end, id: requestId(1) });
-  return end.touched ? "wasted" : "passed";
+  if (end === null) return "passed";
+  return end.type === "json" ? resultText({ ...end, id: requestId(1) }) : "wasted";
 }
 
 const quickly = (...sql: string[]): string => text(read({ sql }));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { AssertionError, logIndex } from "../../../../src/core/base/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { plainOptions, rerun } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape } from "../../../../src/core/storage/pages/mod.ts";
 import type { InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import type { DirectRead, DirectRow } from "../../../../src/core/storage/reader/mod.ts";
@@ -113,7 +113,7 @@ class Simulation implements InlineReadWorker {
     this.told.push(`read at ${at}`);
     this.nowMs += this.tookMs;
     if (this.end instanceof Error) throw this.end;
-    if (this.end !== "answered") return { type: "move", to: "thread", touched: this.end === "wasted" };
+    if (this.end !== "answered") return this.end === "wasted" ? rerun("inline_read") : null;
     return { type: "json", body: new Uint8Array(0), failure: null, statements: 1 };
   }
   warmUp(at: number): void {

@@ -18,7 +18,7 @@ const results: readonly UnpackedResult[] = [
   { type: "stream", id: requestId(3), body: bytes('{"results":['), statements: 1 },
   { type: "text", id: requestId(4), status: 400, code: "INVALID_REQUEST", message: "invalid request" },
   { type: "text", id: requestId(5), status: 500, code: "FAILED", message: "Ungültig" },
-  { type: "move", to: "writer", touched: false, id: requestId(6) },
+  { type: "rerun", to: "writer", reason: "read_writes", needsRollback: false, id: requestId(6) },
   { type: "stopped", id: requestId(Number.MAX_SAFE_INTEGER) },
 ];
 

@@ -181,6 +181,6 @@ export class GroupEngine {
 /** Returns a response as one line. */
 export function resultText(result: UnpackedResult): string {
   if (result.type === "json") return new TextDecoder().decode(result.body);
-  if (result.type === "move") return "not-read-only";
+  if (result.type === "rerun") return "not-read-only";
   return result.type === "text" ? `${result.status} ${result.message}` : result.type;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { failedReply, plainFailure } from "../../../../src/core/sql/results/mod.ts";
+import { failedReply, plainFailure, rerun } from "../../../../src/core/sql/results/mod.ts";
 import { type JobState, type JobStep, nextStep } from "../../../../src/core/storage/writer/job-state.ts";
 
 const reply = failedReply(plainFailure("too long"));
@@ -10,7 +10,7 @@ test.for<[state: JobState, noTransaction: JobStep, suitable: JobStep, unsuitable
   [{ type: "storing-failure", isolation: "shared", reply }, "run", "run", "commit-first"],
   [{ type: "storing-failure", isolation: "alone", reply }, "run-alone", "commit-first", "commit-first"],
   [{ type: "settled", isLogged: false }, "skip", "skip", "skip"],
-  [{ type: "requeued", to: "aside" }, "skip", "skip", "skip"],
+  [rerun("steps_aside"), "skip", "skip", "skip"],
 ])("the next step of a job in the state %o", ([state, noTransaction, suitable, unsuitable]) => {
   expect(nextStep(null, state, true)).toBe(noTransaction);
   expect(nextStep({ foreignKeys: true, isSlow: false }, state, true)).toBe(suitable);

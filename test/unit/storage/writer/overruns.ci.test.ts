@@ -50,7 +50,7 @@ test("a database that exceeds its timeout in a group commit is charged for that 
   const asks = [ask("slow", stuck), ask("slow", stuck), ask("slow", long), ask("good", "INSERT INTO t VALUES(1)")];
   const requests = asks.map((one, at) => ({ ...engine.request(one), key: BigInt(at + 1) }));
   const { results } = engine.runGroup(requests);
-  const answers = unpackResults(results).map((result) => (result.type === "move" ? result.to : resultText(result)));
+  const answers = unpackResults(results).map((result) => (result.type === "rerun" ? result.to : resultText(result)));
   expect(answers).toEqual([expect.stringContaining("execute timeout"), "writer", "writer", written]);
   expect(results.returned?.map(({ id }) => id)).toEqual([requests[2]?.id]);
   expect(results.uses?.find(({ name }) => name === "slow")?.ms).toBeGreaterThan(200);
@@ -110,6 +110,6 @@ test("after a commit times out, the database's other requests in the group commi
   const engine = await startBeforeMerge();
   const requests = [1, 2, 3].map(() => engine.request(ask("slow", "INSERT INTO f VALUES('word')")));
   const results = unpackResults(engine.runGroup(requests).results);
-  const answers = results.map((result) => (result.type === "move" ? result.to : resultText(result)));
+  const answers = results.map((result) => (result.type === "rerun" ? result.to : resultText(result)));
   expect(answers).toEqual([timedOut, "writer", "writer"]);
 });
