@@ -112,7 +112,8 @@ const layout: Record<Directory, readonly Row[]> = {
     [erasureDraftFile, "local"],
     ["maintenance", "local"],
     [/^reserve(?:-spent|\.tmp)?$/, "local"],
-    [/^(?:fetch|patch|pending|pending-quick|temporary-[\da-f]+)\.tmp$/, "local"],
+    [/^(?:fetch|patch|temporary-[\da-f]+)\.tmp$/, "local"],
+    [/^pending(?:-quick)?\.tmp(?:-rows)?$/, "local"],
     [/^(?:upload|vacuum|transaction)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
   ],
   raft: [
