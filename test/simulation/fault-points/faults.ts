@@ -1,4 +1,4 @@
-/** What can go wrong at the nth operation of a write. `injection.ts` makes it happen. */
+/** What can go wrong at the nth operation of a write. A quota is a real one, and `injection.ts` makes the others happen. */
 export type FaultKind =
   | "quota"
   | "full disk"
@@ -22,7 +22,7 @@ const onceAndLasting = (kind: FaultKind, usualPoints: number): Fault[] =>
   [false, true].map((lasts) => ({ kind, lasts, usualPoints }));
 
 export const faults: readonly Fault[] = [
-  ...onceAndLasting("quota", 16),
+  { kind: "quota", lasts: true, usualPoints: 16 },
   ...onceAndLasting("full disk", 30),
   ...onceAndLasting("time limit", 150),
   ...onceAndLasting("no memory", 1000),
@@ -35,6 +35,9 @@ export const faults: readonly Fault[] = [
 ];
 
 export const needsTimeLimit = ({ kind }: Fault): boolean => kind === "time limit" || kind === "watchdog";
+
+/** These faults strike calls of the port for files, so the node must keep no changed page and no temporary file in memory. */
+export const needsFiles = ({ kind }: Fault): boolean => kind === "full disk" || kind.endsWith("temporary file");
 
 /** Whether the fault is a lack of something that all requests share. */
 export const isShortage = ({ kind }: Fault): boolean =>

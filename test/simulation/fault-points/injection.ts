@@ -1,43 +1,43 @@
 /**
- * Makes the nth operation of one kind fail. The hooks change only what the core's surroundings answer: the quota, the disk, the clock,
- * the allocator or the client. Everything that the core makes of it is real.
+ * Makes the nth operation of one kind fail. It acts only on the core's surroundings: the port for files, the passing of time, SQLite's C
+ * interface and the client. Everything that the core makes of it is real, and no refactoring of the core has to be followed here.
  */
-import { done, failed } from "../../../src/core/base/mod.ts";
-import { BufferedFile, FileError } from "../../../src/core/ports/mod.ts";
-import { StatementAborted } from "../../../src/core/sql/bindings/crashes.ts";
-import { ScratchBudget } from "../../../src/core/sql/bindings/scratch-file.ts";
-import { Scope } from "../../../src/core/sql/executor/scope.ts";
-import { schemaProbes } from "../../../src/core/sql/results/mod.ts";
-import { Connection } from "../../../src/core/sql/sqlite/connection.ts";
-import { DatabasePages, DatabaseRows } from "../../../src/core/storage/databases/mod.ts";
-import { PendingPages } from "../../../src/core/storage/files/mod.ts";
-import { TransactionWriter } from "../../../src/core/storage/files/transaction-writer.ts";
-import { RequestLimit, StatementDeadline } from "../../../src/core/storage/work/mod.ts";
-import { JobRunner } from "../../../src/core/storage/writer/job-runner.ts";
-import { failAllocations } from "../harness/failing-allocator.ts";
+import type { FileCall, FileJudge } from "../harness/process-files.ts";
 import type { Simulation } from "../harness/simulation.ts";
+import { watchSqlite } from "../harness/watched-sqlite.ts";
 import { type Fault, type FaultKind, timeLimitMs } from "./faults.ts";
+import { neighborTable, scenarioTables } from "./workloads.ts";
 
-/** Only requests of the innocent clients name this table. */
-export const neighborTable = "neighbor";
-
-/** Small enough that nearly every changed page is spilled before the commit. */
-const cachePages = 4;
-/** No statement has fewer steps, so SQLite checks its limit in each, and in each round of a loop. */
-const stepsPerCheck = 3;
 /** Long enough for an administrator to see a request, and for the main thread to notice a disconnect. */
 const standStillMs = 400;
+/** Longer than the watchdog waits for SQLite to stop by itself. */
+const graceMs = 150;
 
 interface Surroundings {
   readonly sim: Simulation;
-  /** The size of the scenario's database before it is written. */
-  readonly bytesBefore: number;
+  /** The scenario's statements. */
+  readonly statements: readonly string[];
+  readonly hasNeighbors: boolean;
   /** Lets the client disconnect, or the administrator end its request. */
   interrupt(): void;
 }
 
-/** Whose request the writer is running. */
-let writerRuns: "scenario" | "neighbor" | null = null;
+/**
+ * Whose work the writer does, as far as its SQL shows. A client's turn begins with a statement on one of its tables, and includes whatever
+ * the writer runs after that, until it prepares for the next request or commits.
+ */
+type Turn = "scenario" | "neighbor" | "next request" | "commit";
+
+function turnAfter(sql: string, turn: Turn): Turn {
+  if (/^(?:BEGIN|SAVEPOINT)/.test(sql)) return "next request";
+  if (sql.startsWith("COMMIT")) return "commit";
+  if (sql.includes(neighborTable)) return "neighbor";
+  return scenarioTables.test(sql) ? "scenario" : turn;
+}
+
+/** The first three words, which stay the same when the core replaces literals by parameters. */
+const openingOf = (sql: string): string => sql.split(/[ (]/, 3).join(" ");
+
 let armed: Injection | null = null;
 
 /** One fault at one point. */
@@ -46,15 +46,17 @@ export class Injection {
   hasStruck = false;
   /** True if it has struck the writer between two requests, where it may have hit any of them. */
   hasStruckSharedWork = false;
-  /** How many writes of the scenario's last run had succeeded when its time was up. */
+  /** How many of the scenario's statements had ended when its time was up. */
   statementsInTime = 0;
   readonly #n: number;
   readonly #surroundings: Surroundings;
   #count = 0;
-  #statements = 0;
-  /** The count at which each run has begun, and the runs whose time is up. */
-  readonly #runs = new WeakMap<object, number>();
-  readonly #expired = new WeakSet<object>();
+  #turn: Turn = "next request";
+  /** The number of the scenario's statements before the one that has begun last. */
+  #statementsEnded = 0;
+  /** The running statement, and how often it has made progress. */
+  #place = { sql: "", checks: 0 };
+  #slowPlace: { readonly sql: string; readonly checks: number } | null = null;
   #exhaustedInstance: object | null = null;
 
   constructor(fault: Fault, n: number, surroundings: Surroundings) {
@@ -65,7 +67,6 @@ export class Injection {
 
   async during<T>(work: () => Promise<T>): Promise<T> {
     armed = this;
-    writerRuns = null;
     try {
       return await work();
     } finally {
@@ -73,185 +74,108 @@ export class Injection {
     }
   }
 
-  /** The quota that the nth new page exceeds. */
-  get bytesMax(): number | null {
-    const isLifted = this.hasStruck && !this.fault.lasts;
-    return isLifted ? null : this.#surroundings.bytesBefore + (this.#n - 1) * 4096;
+  begins(sql: string): void {
+    if (!this.#isOnLeader) return;
+    if (this.#isInWriter) this.#turn = turnAfter(sql, this.#turn);
+    const number = this.#surroundings.statements.findIndex((one) => openingOf(one) === openingOf(sql));
+    if (number >= 0) this.#statementsEnded = number;
+    this.#place = { sql, checks: 0 };
   }
 
-  /** Counts an operation, and returns whether it fails. */
-  strikes(): boolean {
-    const thread = this.#surroundings.sim.running?.name ?? "";
-    if (writerRuns === "neighbor" || !thread.startsWith("n1/")) return false;
-    const isDue = ++this.#count >= this.#n && (this.fault.lasts || !this.hasStruck);
-    this.hasStruck ||= isDue;
-    this.hasStruckSharedWork ||= isDue && this.#isBetweenRequests;
-    return isDue;
-  }
-
-  get #isBetweenRequests(): boolean {
-    return writerRuns === null && this.#surroundings.sim.running?.name.includes("engine") === true;
+  progresses(checkLoop: (() => void) | null): void {
+    if (!this.#isOnLeader) return;
+    this.#place.checks++;
+    const { kind } = this.fault;
+    if (kind === "time limit") this.#passTime();
+    else if (kind === "watchdog" && checkLoop !== null) this.#loopForLong(checkLoop);
+    else if ((kind === "cancellation" || kind === "disconnect") && checkLoop !== null) this.#awaitInterruption();
   }
 
   /** A lasting lack of memory concerns one instance, because the others and its successor have memory of their own. */
   allocationFails(instance: object): boolean {
-    if ((this.#exhaustedInstance ?? instance) !== instance || !this.strikes()) return false;
+    if (this.fault.kind !== "no memory" || (this.#exhaustedInstance ?? instance) !== instance) return false;
+    if (!this.#strikes()) return false;
     this.#exhaustedInstance = instance;
     return true;
   }
 
-  /** A statement that is slow from then on is also slow when the writer runs it again. */
-  beginRun(run: object): void {
-    if (writerRuns === "neighbor") return;
-    if (this.fault.lasts) this.#count = this.#runs.get(run) ?? this.#count;
-    this.#runs.set(run, this.#count);
-    this.#expired.delete(run);
-    this.#statements = 0;
+  fileError(call: FileCall, path: string): ReturnType<FileJudge> {
+    const error = errorOf(this.fault.kind, call, path);
+    return error !== null && this.#strikes() ? error : null;
   }
 
-  statementEnded(): void {
-    this.#statements++;
+  get #thread(): string {
+    return this.#surroundings.sim.running?.name ?? "";
   }
 
-  /** Counts a check of a time limit, and returns whether it has let the time pass. */
-  passesTime(run: object): boolean {
-    // Between two requests, only the commit of their group has a limit, which the watchdog enforces.
-    const isUnlimited = this.#isBetweenRequests && this.fault.kind !== "watchdog";
-    if (this.#expired.has(run) || isUnlimited || !this.strikes()) return false;
-    this.#expired.add(run);
-    this.statementsInTime = this.#statements;
+  get #isOnLeader(): boolean {
+    return this.#thread.startsWith("n1/");
+  }
+
+  get #isInWriter(): boolean {
+    return this.#thread.includes("engine");
+  }
+
+  /** Counts an operation, and returns whether it fails. */
+  #strikes(): boolean {
+    if (!this.#isOnLeader || (this.#isInWriter && this.#turn === "neighbor")) return false;
+    const isDue = ++this.#count >= this.#n && (this.fault.lasts || !this.hasStruck);
+    this.hasStruck ||= isDue;
+    this.hasStruckSharedWork ||= isDue && this.#isInWriter && this.#turn !== "scenario";
+    return isDue;
+  }
+
+  /** False while the time that passes could count against a neighbor's limit. */
+  get #isScenariosTime(): boolean {
+    return !this.#isInWriter || this.#turn !== "next request" || !this.#surroundings.hasNeighbors;
+  }
+
+  /** If the fault lasts, the statement is slow at the same place whenever it runs again. */
+  #passTime(): void {
+    // Only the watchdog limits the commit of a group.
+    if (!this.#isScenariosTime || (this.#isInWriter && this.#turn === "commit")) return;
+    const slow = this.#slowPlace;
+    const { sql, checks } = this.#place;
+    if ((slow !== null && (slow.sql !== sql || slow.checks !== checks)) || !this.#strikes()) return;
+    this.#slowPlace = { sql, checks };
+    this.statementsInTime = this.#statementsEnded;
     this.#surroundings.sim.running?.spend(timeLimitMs + 1);
-    return true;
   }
 
-  /** Counts a check, and stops the thread there while somebody ends its request. */
-  awaitInterruption(): void {
+  #loopForLong(checkLoop: () => void): void {
+    if (!this.#isScenariosTime || !this.#strikes()) return;
+    for (const ms of [timeLimitMs + 1, graceMs]) {
+      this.#surroundings.sim.running?.spend(ms);
+      checkLoop();
+    }
+  }
+
+  /** Stops the thread while somebody ends its request. The main thread can't stop, because it would have to do that. */
+  #awaitInterruption(): void {
     const { sim, interrupt } = this.#surroundings;
     const thread = sim.running;
-    if (thread === null || !this.strikes()) return;
+    if (thread === null || thread.name.endsWith("/main") || !this.#strikes()) return;
     sim.after(0, interrupt);
     sim.standStill(thread, standStillMs);
   }
 }
 
-const injectionOf = (kind: FaultKind): Injection | null => (armed?.fault.kind === kind ? armed : null);
-
-type Method = (...values: never[]) => unknown;
-type ArgumentsOf<Member> = Member extends (...values: infer Values) => unknown ? Values : never;
-
-/** Replaces a method by `hook`, which gets the object, a function that calls the original, and the arguments. */
-function wrap<Owner, Name extends keyof Owner>(
-  owner: Owner,
-  name: Name,
-  hook: (self: Owner, original: Owner[Name], ...values: ArgumentsOf<Owner[Name]>) => unknown,
-): void {
-  const original = owner[name] as Method;
-  owner[name] = function (this: Owner, ...values: ArgumentsOf<Owner[Name]>) {
-    return hook(this, original.bind(this) as Owner[Name], ...values);
-  } as Owner[Name];
+/** Returns the error with which a fault of this kind answers a call, if it concerns that call. */
+function errorOf(kind: FaultKind, call: FileCall, path: string): ReturnType<FileJudge> {
+  const isTemporary = path.includes("/temporary-");
+  if (kind === "broken temporary file") return isTemporary ? "EIO" : null;
+  if (kind === "full temporary file") return isTemporary && call === "extend" ? "ENOSPC" : null;
+  return kind === "full disk" && !isTemporary && (call === "extend" || call === "space") ? "ENOSPC" : null;
 }
 
-const fileError = (code: string) => new FileError(code, `${code}: an injected fault`);
+/** For the leader's `FileFaults`. */
+export const judgeFiles: FileJudge = (call, path) => armed?.fileError(call, path) ?? null;
 
-function limitPages(): void {
-  wrap(DatabaseRows.prototype, "find", (_, find, ...values) => {
-    const database = find(...values);
-    const bytesMax = injectionOf("quota")?.bytesMax ?? null;
-    return database && bytesMax ? { ...database, limits: { ...database.limits, bytesMax } } : database;
-  });
-  wrap(DatabasePages.prototype, "refusePage", (_, refusePage) => {
-    const injection = injectionOf("quota");
-    if (injection !== null) injection.hasStruck = true;
-    return refusePage();
-  });
-  // Overwriting a page needs no more space.
-  wrap(PendingPages.prototype, "write", (pages, write, pgno, bytes) => {
-    if (!pages.has(pgno) && injectionOf("full disk")?.strikes()) throw fileError("ENOSPC");
-    write(pgno, bytes);
-  });
-  wrap(TransactionWriter.prototype, "append", (_, append, ...values) =>
-    injectionOf("full disk")?.strikes() ? failed("the disk is full") : append(...values),
-  );
-}
-
-function limitTime(): void {
-  wrap(RequestLimit.prototype, "restart", (limit, restart, ms) => {
-    injectionOf("time limit")?.beginRun(limit);
-    restart(ms);
-  });
-  wrap(RequestLimit.prototype, "stopReason", (limit, stopReason) => {
-    injectionOf("time limit")?.passesTime(limit);
-    (injectionOf("cancellation") ?? injectionOf("disconnect"))?.awaitInterruption();
-    return stopReason();
-  });
-  wrap(StatementDeadline.prototype, "stopReason", (deadline, stopReason) => {
-    injectionOf("time limit")?.passesTime(deadline);
-    return stopReason();
-  });
-  wrap(Connection.prototype, "shouldInterrupt", (connection, shouldInterrupt, isWatchdog) => {
-    if (injectionOf("watchdog")?.passesTime(connection) && shouldInterrupt(true)) throw new StatementAborted();
-    return shouldInterrupt(isWatchdog);
-  });
-  wrap(Connection.prototype, "setInterrupt", ({ heap, database, shared, number, closed }, setInterrupt, due) => {
-    setInterrupt(due);
-    if (due !== null && armed !== null && !closed)
-      heap.exports.sqlite3_progress_handler(database, stepsPerCheck, shared.progressFunction, number);
-  });
-  wrap(Scope.prototype, "followSchema", (_, followSchema, statement, sql, hasSucceeded) => {
-    if (hasSucceeded && !statement.readonly && writerRuns !== "neighbor") armed?.statementEnded();
-    followSchema(statement, sql, hasSucceeded);
-  });
-}
-
-function limitTemporaryFiles(): void {
-  // Temporary files of this size would otherwise stay in memory.
-  wrap(ScratchBudget.prototype, "allocate", (budget, allocate, owner) => {
-    const { limits } = budget;
-    if (armed?.fault.kind.endsWith("temporary file"))
-      Object.assign(budget, { limits: { ...limits, scratchMemoryBytesMax: 0 } });
-    const chunk = allocate(owner);
-    Object.assign(budget, { limits });
-    return chunk;
-  });
-  const breakFile = () => {
-    if (injectionOf("broken temporary file")?.strikes()) throw fileError("EIO");
-  };
-  wrap(BufferedFile.prototype, "writeAt", (_, writeAt, ...values) => {
-    if (injectionOf("full temporary file")?.strikes()) throw fileError("ENOSPC");
-    breakFile();
-    writeAt(...values);
-  });
-  wrap(BufferedFile.prototype, "readAt", (_, readAt, ...values) => {
-    breakFile();
-    return readAt(...values);
-  });
-  wrap(BufferedFile.prototype, "truncate", (_, truncate, sizeBytes) => {
-    breakFile();
-    truncate(sizeBytes);
-  });
-}
-
-/** Installs the hooks for the rest of the process. Call it before the first instance of SQLite is created. */
+/** Watches SQLite for the rest of the process. Call it before the first instance is created. */
 export function installFaults(): void {
-  // Each connection that may write runs this PRAGMA when it opens.
-  wrap(Connection.prototype, "run", (_, run, sql) =>
-    run(sql.includes("PRAGMA synchronous=OFF") ? `${sql}; PRAGMA cache_size=${cachePages}` : sql),
-  );
-  // The search for views that a loaded file can't use would take a fifth of the time, only to restore the database between two points.
-  wrap(Connection.prototype, "read", (_, read, sql, onRow) =>
-    armed === null && sql === schemaProbes ? done(null) : read(sql, onRow),
-  );
-  wrap(JobRunner.prototype, "run", (_, run, job, ...values) => {
-    const isNeighbor = [...job.body.statements].some(({ sql }) => Buffer.from(sql).includes(neighborTable));
-    writerRuns = isNeighbor ? "neighbor" : "scenario";
-    try {
-      return run(job, ...values);
-    } finally {
-      writerRuns = null;
-    }
+  watchSqlite({
+    allocationFails: (instance) => armed?.allocationFails(instance) === true,
+    begins: (sql) => armed?.begins(sql),
+    progresses: (checkLoop) => armed?.progresses(checkLoop),
   });
-  limitPages();
-  limitTime();
-  limitTemporaryFiles();
-  failAllocations((instance) => injectionOf("no memory")?.allocationFails(instance) === true);
 }

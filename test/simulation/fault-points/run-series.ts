@@ -14,10 +14,11 @@ import { textOf } from "../sql/cluster.ts";
 import { firstOf } from "./claims.ts";
 import { Expected } from "./expected.ts";
 import { isShortage } from "./faults.ts";
-import { Injection, neighborTable } from "./injection.ts";
+import { Injection } from "./injection.ts";
 import type { Client, Report } from "./path.ts";
 import { type Series, type SeriesChoice, seriesNamed } from "./series.ts";
 import { type Neighbor, neighborSql, Stage, tenant } from "./stage.ts";
+import { neighborTable } from "./workloads.ts";
 
 const runMsMax = 1e9;
 /** The simulator takes a node's instances of SQLite back only when that ends, and each point needs a new one. */
@@ -26,6 +27,9 @@ const pointsPerNode = 100;
 const settlingMs = 1500;
 const namesSql = `SELECT name FROM ${neighborTable}`;
 const shownLineLength = 400;
+const pageBytes = 4096;
+/** What a tenant may grow by beyond the scenario's own rows: the tables for idempotency keys and for the marks of outboxes. */
+const ownBytesMax = 4 * pageBytes;
 
 const shown = (set: number, count: number): string =>
   `{${Array.from({ length: count }, (_, at) => at + 1).filter((number) => set & (1 << (number - 1)))}}`;
@@ -77,6 +81,9 @@ class SeriesRun {
     const { path, fault, isBusy, workload } = this.#series;
     await stage.reset();
     const releaseRowIds = isBusy && !path.replacesAll ? await stage.reserveRowIds() : null;
+    // The nth new page exceeds it.
+    const quotaBytes = fault.kind === "quota" ? stage.backups.before.length + (this.n - 1) * pageBytes : null;
+    if (quotaBytes !== null) await stage.setQuota(quotaBytes);
     stage.cluster.script.length = 0;
 
     const connection = new AbortController();
@@ -85,7 +92,8 @@ class SeriesRun {
     const interrupt = () => (fault.kind === "disconnect" ? connection.abort() : cancellations.push(stage.endRequest()));
     const injection = new Injection(fault, this.n, {
       sim: this.#sim,
-      bytesBefore: stage.backups.before.length,
+      statements: workload.statements,
+      hasNeighbors: isBusy,
       interrupt,
     });
     const report = await injection.during(async () => {
@@ -95,18 +103,20 @@ class SeriesRun {
       return answered;
     });
     await Promise.all(cancellations);
+    if (quotaBytes !== null) await stage.setQuota(null);
+    const hasStruck = quotaBytes === null ? injection.hasStruck : quotaBytes < stage.backups.after.length + ownBytesMax;
     stage.cluster.note("the fault is gone");
 
     await releaseRowIds?.();
     await this.#goOn(connection.signal.aborted ? {} : report);
     const stored = await this.#checkData(report);
-    if (!injection.hasStruck && stored !== firstOf(workload.statements.length))
+    if (!hasStruck && stored !== firstOf(workload.statements.length))
       throw new Violation("a write succeeds without a fault", "");
     this.#checkEarlierStatements(report, injection, stored);
     await this.#checkNeighbors(neighbors, injection);
     if (isBusy) await this.#checkChanges(stored);
     if (path.retry === "always" || (path.retry === "key" && isBusy)) await this.#retry(stored);
-    return injection.hasStruck;
+    return hasStruck;
   }
 
   /** `neighbors` collects the writes that join the client's. It is null for a client that writes alone. */

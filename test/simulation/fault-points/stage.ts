@@ -9,10 +9,11 @@ import type { RqliteResult } from "../sql/rqlite-paths.ts";
 import { SimulatedCluster } from "../sql/simulated-cluster.ts";
 import type { Verdict } from "./claims.ts";
 import { Device } from "./device.ts";
-import { needsTimeLimit, timeLimitMs } from "./faults.ts";
-import { neighborTable } from "./injection.ts";
+import { needsFiles, needsTimeLimit, timeLimitMs } from "./faults.ts";
+import { judgeFiles } from "./injection.ts";
 import { verdictsOf } from "./rqlite-paths.ts";
 import type { Series } from "./series.ts";
+import { neighborTable } from "./workloads.ts";
 
 export const tenant = "shop";
 /** Long enough for a request to reach the writer's queue. */
@@ -44,7 +45,8 @@ export class Stage {
     const { path, fault, isTenant } = series;
     this.#sim = sim;
     this.#series = series;
-    this.cluster = new SimulatedCluster(sim, ["table rules", ...(path.needs ? [path.needs] : [])]);
+    const sizes = needsFiles(fault) ? { memory: { transactionBytes: 0, temporaryBytes: 0 } } : {};
+    this.cluster = new SimulatedCluster(sim, ["table rules", ...(path.needs ? [path.needs] : [])], sizes);
     const flags = ["-tx-idle-max=10s", ...(needsTimeLimit(fault) && !isTenant ? [`-db-timeout=${timeLimitMs}ms`] : [])];
     for (const node of this.cluster.nodes) node.moreFlags = [...node.moreFlags, ...flags];
   }
@@ -61,6 +63,7 @@ export class Stage {
     const { cluster } = this;
     const { isTenant, isBusy, fault, workload, path } = this.#series;
     for (const node of cluster.nodes) await cluster.start(node);
+    if (needsFiles(fault)) present(this.leader.process, "the leader runs").faults.judge = judgeFiles;
     if (isTenant) {
       await this.#run([`CREATE TABLE ${neighborTable}(name TEXT)`], false);
       const limits = needsTimeLimit(fault) ? { timeout_ms: timeLimitMs } : {};
@@ -95,6 +98,11 @@ export class Stage {
     if (this.#series.isBusy) await this.#awaitChange("first");
     this.#stream = "";
     await this.device?.connect();
+  }
+
+  /** Sets the tenant's quota, or removes it. */
+  async setQuota(bytesMax: number | null): Promise<void> {
+    await this.#fetch(`/databases/${tenant}`, { method: "PATCH", body: { limits: { bytes_max: bytesMax } } });
   }
 
   /** Keeps a parallel transaction open, so that every insert must reserve its row ID. Returns a function that rolls it back. */

@@ -1,5 +1,9 @@
 /** The statements of a scenario. They don't depend on each other, and each would show in the data if it were applied twice or in part. */
-import { neighborTable } from "./injection.ts";
+
+/** Only requests of the innocent clients name this table. */
+export const neighborTable = "neighbor";
+/** Each statement of a scenario names one of these. */
+export const scenarioTables = /\b(?:item|account|document|copy)\b/;
 
 export interface Workload {
   readonly schema: readonly string[];

@@ -13,6 +13,12 @@ export interface DiskTempo {
   readonly bytesPerMs: number;
 }
 
+/** A write extends its file or overwrites a part of it. `space` asks how much of the disk is free. */
+export type FileCall = "read" | "overwrite" | "extend" | "truncate" | "space";
+
+/** Returns the error with which a call fails, or null to let it succeed. */
+export type FileJudge = (call: FileCall, path: string) => "EIO" | "ENOSPC" | null;
+
 /** Faults in a process's next calls. */
 export interface FileFaults {
   /** Number of changing calls before one fails with EIO. Null if none will. */
@@ -27,6 +33,7 @@ export interface FileFaults {
   slowness: number;
   /** No sync returns before this time. */
   hangsUntilMs: number;
+  judge: FileJudge | null;
 }
 
 /** Events of a disk. */
@@ -118,7 +125,8 @@ export class ProcessFiles implements Files {
 
   space(): DiskSpace {
     this.#look(0, true);
-    return this.#disk.space();
+    const space = this.#disk.space();
+    return this.#faults.judge?.("space", "") === "ENOSPC" ? { ...space, freeBytes: 0 } : space;
   }
 
   syncDir(path: string): void {
@@ -128,13 +136,16 @@ export class ProcessFiles implements Files {
   }
 
   /** Called only by `ProcessFile`. */
-  read(handle: FileHandle, into: Uint8Array, position: number): number {
+  read(handle: FileHandle, path: string, into: Uint8Array, position: number): number {
     this.#look(into.length);
+    this.#judge("read", path);
     return handle.readAt(into, position);
   }
 
   /** Called only by `ProcessFile`. */
   write(handle: FileHandle, path: string, from: Uint8Array, position: number): void {
+    if (this.#faults.judge !== null && !this.#thread.isDead)
+      this.#judge(position + from.length > handle.sizeBytes() ? "extend" : "overwrite", path);
     // A failed write may have written a part.
     this.#change(`write ${path} ${position}+${from.length}`, from.length, () => {
       const part = from.subarray(0, this.#rng.below(from.length + 1));
@@ -157,6 +168,7 @@ export class ProcessFiles implements Files {
   /** Called only by `ProcessFile`. */
   truncate(handle: FileHandle, path: string, sizeBytes: number): void {
     this.#change(`truncate ${path} ${sizeBytes}`, 0);
+    this.#judge("truncate", path);
     handle.truncate(sizeBytes);
   }
 
@@ -164,6 +176,11 @@ export class ProcessFiles implements Files {
   size(handle: FileHandle): number {
     this.#look(0);
     return handle.sizeBytes();
+  }
+
+  #judge(call: FileCall, path: string): void {
+    const code = this.#faults.judge?.(call, path) ?? null;
+    if (code !== null) throw new FileError(code, `${code}: an injected fault`);
   }
 
   #look(bytes: number, byName = false): void {
@@ -221,7 +238,7 @@ class ProcessFile implements FileHandle {
   }
 
   readAt(into: Uint8Array, position: number): number {
-    return this.#files.read(this.#handle, into, position);
+    return this.#files.read(this.#handle, this.#path, into, position);
   }
 
   writeAt(from: Uint8Array, position: number): void {

@@ -78,6 +78,7 @@ export class SimulatedProcess {
     stopLosesPower: true,
     slowness: 1,
     hangsUntilMs: 0,
+    judge: null,
   };
   /** Called when a thread begins a sync that hangs for `ms`. */
   onHang: (thread: Thread, ms: number) => void = () => {};

@@ -1,7 +1,7 @@
 import type { WasmExports } from "../../../src/core/sql/bindings/wasm-exports.ts";
 import { wasmFunction } from "../../../src/core/sql/sqlite/mod.ts";
-import { withFailingAllocator } from "./failing-allocator.ts";
 import { disableLookaside, overwriteFreedMemory } from "./freed-memory.ts";
+import { watchedExports } from "./watched-sqlite.ts";
 
 type Call = (...values: never[]) => unknown;
 /** Functions and memory that SQLite imports. */
@@ -106,6 +106,13 @@ class PooledSqlite {
     const { exports } = new WebAssembly.Instance(module, Object.fromEntries(forwarded));
     this.exports = exports as unknown as WasmExports;
     this.#stack = this.exports.emscripten_stack_get_current();
+    // Makes a heap behind the variables, which are all to be reset. Each user calls it again, which does no harm.
+    this.exports.__wasm_call_ctors();
+    overwriteFreedMemory(this.exports, this.memory);
+    // Allocations from lookaside memory can't fail in a real node either.
+    const watched = watchedExports(this.exports, this.memory);
+    if (watched === null) disableLookaside(this.exports);
+    else this.exports = watched;
     const table = this.exports.__indirect_function_table;
     this.#ownFunctions = table.length;
     // A table can't shrink, so the next user's functions take the places of the last one's.
@@ -116,13 +123,6 @@ class PooledSqlite {
       if (missing > 0) WebAssembly.Table.prototype.grow.call(table, missing);
       return at;
     };
-    // Makes a heap behind the variables, which are all to be reset. Each user calls it again, which does no harm.
-    this.exports.__wasm_call_ctors();
-    overwriteFreedMemory(this.exports, this.memory);
-    // Allocations from lookaside memory can't fail in a real node either.
-    const failing = withFailingAllocator(this.exports, this.memory);
-    if (failing === null) disableLookaside(this.exports);
-    else this.exports = failing;
     pristine ??= usedPartOf(this.memory);
     this.#pristine = pristine;
   }

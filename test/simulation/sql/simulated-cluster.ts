@@ -1,4 +1,5 @@
 import type { Database } from "../../../src/core/client/mod.ts";
+import type { NodeSizes } from "../../../src/core/cluster/host/mod.ts";
 import type { Timers } from "../../../src/core/ports/mod.ts";
 import { clusterKey } from "../../support/cluster-key.ts";
 import { edgeNode } from "../edge/edge-options.ts";
@@ -15,12 +16,13 @@ import "./without-tls.ts";
 
 const quietMs = 30;
 
-function optionsOf(name: string, features: readonly Feature[]): NodeOptions {
+function optionsOf(name: string, features: readonly Feature[], ownSizes: Partial<NodeSizes>): NodeOptions {
   const healthy = edgeNode(name);
   const sizes = {
     ...healthy.sizes,
     ...(features.includes("write lease") && { leaseAfterWrites: 1 }),
     ...(features.includes("long writes") && { longWrites: { yieldAfterMs: 0, pieceBytes: 8192 } }),
+    ...ownSizes,
   };
   return { ...healthy, sizes, flags: [...healthy.flags, ...flagsFor(features)] };
 }
@@ -34,7 +36,7 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
   readonly #nodeNamed: (name: string, options: NodeOptions) => SimulatedNode;
   #lastWriteMs = 0;
 
-  constructor(sim: Simulation, features: readonly Feature[]) {
+  constructor(sim: Simulation, features: readonly Feature[], sizes: Partial<NodeSizes> = {}) {
     super(features);
     this.sim = sim;
     this.coverage = sim.coverage;
@@ -51,7 +53,7 @@ export class SimulatedCluster extends Cluster<SimulatedNode> {
         },
         exited: (_code, words) => sim.fail(new Violation("a node stops only for a reason", `${name}: ${words}`)),
       });
-    const voter = (name: string) => this.#nodeNamed(name, optionsOf(name, features));
+    const voter = (name: string) => this.#nodeNamed(name, optionsOf(name, features, sizes));
     this.nodes = [voter("n1"), ...(features.includes("followers") ? [voter("n2")] : [])];
     for (const node of this.nodes) node.disk.put(keyFile, Buffer.from(clusterKey));
     for (const node of this.nodes.slice(1)) node.moreFlags = ["-join=n1:4002"];

@@ -1,4 +1,4 @@
-import { memoryShare } from "../../base/mod.ts";
+import { type MemorySizes, memoryShare } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { NodeOptions } from "../../consensus/node/mod.ts";
 import type { RaftOptions } from "../../consensus/raft/mod.ts";
@@ -34,6 +34,8 @@ export interface NodeSizes {
   readonly longWrites: LongWriteSizes;
   /** Replaces the usual number of rows that a sweep in the background changes. */
   readonly sweepRowsMax?: number;
+  /** Replaces some of the sizes that follow from the node's memory. */
+  readonly memory?: Partial<MemorySizes>;
 }
 
 const hourMs = 3_600_000;

@@ -14,7 +14,7 @@ interface PendingLimits {
   /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
   readonly reservation?: Reservation;
   readonly transactionPagesMax?: number;
-  /** Buffers the spill file, which is then incomplete, so `layout` must not be used. */
+  /** Buffers the spill file, if pages may be in memory at all. The file is then incomplete, so `layout` must not be used. */
   readonly isBuffered?: boolean;
 }
 
@@ -150,7 +150,7 @@ export class PendingPages {
   #scratch(): TemporaryFile {
     if (this.#file !== null) return this.#file;
     const file = this.#files.open(this.#path, "create");
-    this.#file = this.#limits.isBuffered === true ? new BufferedFile(file) : file;
+    this.#file = this.#limits.isBuffered === true && this.#memoryBytesMax > 0 ? new BufferedFile(file) : file;
     return this.#file;
   }
 }

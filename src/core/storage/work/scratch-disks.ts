@@ -4,9 +4,11 @@ import { openNameless } from "./file-names.ts";
 
 /** Returns an opener for SQLite's temporary files, which are unlinked files in `dir`. It returns null on a full disk. */
 export const scratchDisks =
-  (ports: { readonly files: Files; readonly entropy: Entropy }, dir: string) => (): ScratchDisk | null => {
+  (ports: { readonly files: Files; readonly entropy: Entropy }, dir: string, isBuffered = true) =>
+  (): ScratchDisk | null => {
     try {
-      return scratchDiskOf(new BufferedFile(openNameless(ports, dir)));
+      const file = openNameless(ports, dir);
+      return scratchDiskOf(isBuffered ? new BufferedFile(file) : file);
     } catch (error) {
       if (isDiskFull(error)) return null;
       throw failureOf(error);
