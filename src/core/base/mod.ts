@@ -46,6 +46,8 @@ export {
   freeIfLong,
   type Garbage,
   garbage,
+  freeIfSentOnce,
+  markSentOnce,
   hugeBodyBytes,
   makeRoomFor,
   sqliteSizes,

@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
+import { freeIfSentOnce } from "../../core/base/mod.ts";
 import type { TcpSocket } from "../shared/mod.ts";
 
 /** Writes of up to this total size are joined into one system call. */
@@ -18,8 +19,15 @@ export function streamOver(socket: TcpSocket, isWebSocket: () => boolean = () =>
     writev(pieces, written) {
       const chunks = pieces.map(({ chunk }) => chunk);
       const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
-      const sent = chunks.length > 1 && sizeBytes <= joinedBytesMax ? [Buffer.concat(chunks)] : chunks;
-      for (const [at, bytes] of sent.entries()) socket.write(bytes, at === sent.length - 1 ? written : undefined);
+      if (sizeBytes <= joinedBytesMax) {
+        socket.write(chunks.length > 1 ? Buffer.concat(chunks) : chunks[0], written);
+        return;
+      }
+      const freeAndContinue = (error?: Error | null): void => {
+        if (!error) for (const chunk of chunks) freeIfSentOnce(chunk);
+        written(error);
+      };
+      for (const [at, bytes] of chunks.entries()) socket.write(bytes, at === chunks.length - 1 ? freeAndContinue : undefined);
     },
     final(ended) {
       socket.end();

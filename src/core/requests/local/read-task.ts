@@ -1,4 +1,4 @@
-import { protocolTexts } from "../../base/mod.ts";
+import { markSentOnce, protocolTexts } from "../../base/mod.ts";
 import { StreamBody } from "../../base/streams/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { ReadJob, ReadJobState } from "../../storage/threads/mod.ts";
@@ -48,6 +48,7 @@ export abstract class ReadTask extends Task implements ReadJob {
   }
 
   chunk(bytes: Uint8Array<ArrayBuffer>): void {
+    markSentOnce(bytes);
     this.body?.chunk(bytes);
   }
 
