@@ -57,7 +57,7 @@ export const table: Readonly<Record<string, Module>> = {
   "sql/words": { modules: ["base/names"] },
   "sql/vectors": { modules: ["base", "sql/words", "sql/sqlite"] },
   "sql/kinds": { modules: ["base"] },
-  "sql/results": { modules: ["base", "base/protocol", "sql/sqlite"], types: ["ports", "sql/kinds"] },
+  "sql/results": { modules: ["base", "base/protocol", "base/text", "sql/sqlite"], types: ["ports", "sql/kinds"] },
   "sql/request": {
     modules: ["base", "sql/words", "sql/sqlite", "sql/kinds", "sql/kinds", "sql/results"],
     types: ["ports"],
@@ -80,7 +80,7 @@ export const table: Readonly<Record<string, Module>> = {
     packages: ["msgpackr"],
     types: ["ports"],
   },
-  "tabular/writing": { modules: ["sql/words"] },
+  "tabular/writing": { modules: ["base/text", "sql/words"] },
   "tabular/excel": { modules: ["base/text"], packages: ["fflate", "saxen"] },
   "tabular/reading": { modules: ["base", "sql/words", "tabular/writing", "tabular/excel"] },
   "consensus/metadata": { modules: ["base"] },
@@ -448,6 +448,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: [
       "base",
       "base/streams",
+      "base/text",
       "ports",
       "sql/results",
       "tabular/writing",

@@ -1,4 +1,17 @@
-/** base/text: tells the encoding of a file, and whether it is text at all. */
+/** base/text: tells the encoding of a file, and whether it is text at all. It also writes the fields of CSV files. */
+
+export {
+  CsvByte,
+  type CsvFormat,
+  csvByteKinds,
+  csvLineEnd,
+  numberField,
+  plainField,
+  quotedField,
+  realText,
+  textField,
+  unguarded,
+} from "./csv-fields.ts";
 
 /** Returns the encoding of a file: UTF-8, unless its byte order mark says UTF-16. */
 export function encodingOf([first, second]: Uint8Array): string {

@@ -1,5 +1,6 @@
 import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { blobType, ColumnShape, type ColumnType, cachedByColumns, Encoding, textOrBlob } from "./column-shape.ts";
+import { CsvRows } from "./csv-rows.ts";
 import { type Failure, plainFailure } from "./failure.ts";
 import { JsonOutput } from "./json-output.ts";
 import { jsonString, writeJsonString } from "./json-string.ts";
@@ -46,6 +47,8 @@ export class RowsWriter implements ResultSink {
   #rowsOffset = 0;
   /** True if `types` has been cut from the output, and has to follow the rows. */
   #areTypesDeferred = false;
+  /** Writes the rows of the current result instead, if they are CSV. */
+  #csv: CsvRows | null = null;
 
   constructor(response: ResponseWriter) {
     this.#response = response;
@@ -65,12 +68,15 @@ export class RowsWriter implements ResultSink {
     if (options.output.associative) this.#writeAssociativeHead(shape);
     else if (shape.count > 0) this.#writeHead(shape, statement);
     if (hasRow) this.#openList();
+    const { csvRows } = options.local;
+    if (hasRow && csvRows !== undefined && this.isStreamed) this.#csv = new CsvRows(this.#output, csvRows, shape.names);
   }
 
   row(statement: SqlStatement): Failure | "enough" | null {
     const output = this.#output;
     const { associative, rowsMax } = this.#options.output;
     if (++this.count > rowsMax && rowsMax > 0) return "enough";
+    if (this.#csv !== null) return this.#csv.row(statement) ? null : this.#sizeError;
     const types = this.#types;
     const { length } = associative ? this.#order : types;
     output.item();
@@ -122,6 +128,7 @@ export class RowsWriter implements ResultSink {
   #reset(): void {
     this.#options = this.#response.options;
     this.count = 0;
+    this.#csv = null;
     this.#areTypesDeferred = false;
     this.#blobs.reset();
     if (this.#binaryColumns.size > 0) this.#binaryColumns.clear();
@@ -129,6 +136,7 @@ export class RowsWriter implements ResultSink {
 
   end(): void {
     const { associative, rowsMax } = this.#options.output;
+    this.#csv?.end();
     this.#blobs.settle();
     if (this.#binaryColumns.size > 0) this.#dropTextColumns();
     if (associative && this.count === 0) this.#openList();

@@ -1,54 +1,17 @@
 /** Results as text for other programs. */
-import { literal } from "./quoting.ts";
+import { type CsvFormat, csvLineEnd, numberField, plainField, textField } from "../../base/text/mod.ts";
 import { isBlob, isNumber, type Row, textOf, type Value } from "./values.ts";
 
-/** The format of a CSV file. A `lossless` one quotes every text and has no guards, so that an import needs no guess. */
-interface CsvFormat {
-  readonly separator?: string | undefined;
-  readonly mark?: "." | "," | undefined;
-  readonly isLossless?: boolean;
-}
-
-/**
- * Text that a spreadsheet would run as a formula: at the start of a field, or after a character that it may take for the
- * separator, in which case it ignores the field's quotes. Apostrophes in front count too, so that `unguarded` is exact.
- */
-const leadingFormula = /^'*(?:[\s"]*[=+\-@]|[\t\r])/;
-const innerFormula = /([,;\t\r\n])('*)(?=[ "]*[=+\-@])/g;
-
-const isBreak = (character: string, separator: string): boolean =>
-  separator !== "\t" && (character !== "," || separator !== ",");
-
-/** Returns a text with an apostrophe in front of whatever a spreadsheet would run as a formula. */
-function guarded(text: string, separator: string): string {
-  const inner = text.replace(innerFormula, (all, character) => (isBreak(character, separator) ? `${all}'` : all));
-  return leadingFormula.test(inner) ? `'${inner}` : inner;
-}
-
-/** Returns the text that an export has guarded against spreadsheets. */
-export function unguarded(text: string, separator: string): string {
-  const inner = text.startsWith("'") && leadingFormula.test(text) ? text.slice(1) : text;
-  return inner.replace(innerFormula, (all, character, guards) =>
-    isBreak(character, separator) ? character + guards.slice(1) : all,
-  );
-}
-
-/** Quotes a CSV field as RFC 4180 specifies. */
-export const quotedField = (text: string): string => `"${text.replaceAll('"', '""')}"`;
-
-function field(value: Value, { separator = ",", mark = ".", isLossless = false }: CsvFormat): string {
-  const plain = isNumber(value) ? (isLossless ? literal(value) : textOf(value)).replace(".", mark) : textOf(value);
-  const text = isLossless || isNumber(value) ? plain : guarded(plain, separator);
-  // Quotes tell the empty text from NULL.
-  const isQuoted = (isLossless && typeof value === "string") || value === "" || /["\r\n;\t]/.test(text);
-  return isQuoted || text.includes(separator) ? quotedField(text) : text;
+function field(value: Value, format: CsvFormat): string {
+  if (value === null || isBlob(value)) return plainField(textOf(value), format);
+  return isNumber(value) ? numberField(textOf(value), format) : textField(textOf(value), format);
 }
 
 const line = (row: Row, format: CsvFormat): string =>
   row.map((value) => field(value, format)).join(format.separator ?? ",");
 
 /** Returns a line of a CSV file, with its end. */
-export const csvLine = (row: Row, format: CsvFormat = {}): string => `${line(row, format)}\r\n`;
+export const csvLine = (row: Row, format: CsvFormat = {}): string => line(row, format) + csvLineEnd;
 
 /** Returns the parts of a CSV file. Excel needs its first character to read UTF-8. */
 export const csvParts = (columns: readonly string[], rows: readonly Row[], format: CsvFormat = {}): string[] => [

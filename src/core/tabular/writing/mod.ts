@@ -1,13 +1,12 @@
 /** tabular/writing: values and rows as CSV, JSON and SQL text. The console uses it, too. */
+export { quotedField, unguarded } from "../../base/text/mod.ts";
 export {
   csvLine,
   csvParts,
   distinctNames,
   jsonObjects,
   jsonParts,
-  quotedField,
   tabbed,
-  unguarded,
 } from "./export-text.ts";
 export { literal, quoted, tableNameOf } from "./quoting.ts";
 export {

@@ -1,4 +1,5 @@
 /** Values of SQLite, as a node sends them with `exact` and `value_max`. */
+import { realText } from "../../base/text/mod.ts";
 
 export type Value =
   | null
@@ -47,7 +48,7 @@ export function textOf(value: Value): string {
   if (value === null) return "";
   if (typeof value !== "object") return String(value);
   if ("integer" in value) return value.integer;
-  if ("real" in value) return String(value.real).replace(/^-?\d+$/, "$&.0");
+  if ("real" in value) return realText(value.real);
   return "text" in value ? value.text : `x'${bytesOf(value).toHex()}'`;
 }
 

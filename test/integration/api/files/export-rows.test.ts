@@ -2,6 +2,7 @@
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { ResultSplitter } from "../../../../src/core/api/files/result-splitter.ts";
+import { csvLine, parseExact, type Row } from "../../../../src/core/tabular/writing/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
 
 const db = await open({ memory: true });
@@ -33,6 +34,57 @@ test("a CSV export supports semicolons and decimal commas, and escapes formulas 
   expect(await shown(await get("fmt=csv&separator=x", sql))).toBe("400 separator must be one of comma, semicolon\n");
 });
 
+const textPiece = fc.oneof(
+  fc
+    .constantFrom(...`",;\t\r\n'=+-@ .a1\0\\é\u00a0\u2028\ufeff😀`)
+    .map((character) => Buffer.from(character).toString("hex")),
+  fc.constantFrom("61", "37", "ff", "80", "e282", "f09f98", "eda080", "c0af"),
+);
+const storedValue = fc.oneof(
+  { weight: 6, arbitrary: fc.array(textPiece, { maxLength: 5 }).map((hex) => `CAST(x'${hex.join("")}' AS TEXT)`) },
+  fc.uint8Array({ maxLength: 4 }).map((bytes) => `x'${bytes.toHex()}'`),
+  fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map(String),
+  fc.double({ noNaN: true, noDefaultInfinity: true }).map((real) => real.toExponential()),
+  fc.integer().map((cents) => `${cents} / 100.0`),
+  fc.constantFrom("NULL", "0", "-7", "-0.0", "2.0", "0.0001", "1e-7", "1e15", "1e21", "9e999", "-9e999"),
+);
+
+test.each([
+  ["", {}],
+  ["decimal=comma", { mark: "," }],
+  ["separator=semicolon", { separator: ";" }],
+  ["separator=semicolon&decimal=comma", { separator: ";", mark: "," }],
+  ["lossless", { isLossless: true }],
+] as const)(
+  "a reader writes the same CSV as is made from its JSON, as for a forwarded read (%s)",
+  async (options, format) => {
+    const post = async (query: string, sql: string): Promise<Buffer> => {
+      const response = await db.fetch(`/db/query?${query}`, {
+        method: "POST",
+        body: Buffer.from(JSON.stringify([sql])),
+      });
+      return Buffer.from(await response.arrayBuffer());
+    };
+    const rows = fc.array(fc.tuple(storedValue, storedValue, storedValue), { minLength: 40, maxLength: 40 });
+    await fc.assert(
+      fc.asyncProperty(rows, async (values) => {
+        const sql = `SELECT column1 AS "-a", column2 AS "b;", column3 AS "" FROM (VALUES ${values.map((row) => `(${row})`)})`;
+        const json = parseExact<{ results: [{ columns: Row; values: Row[] }] }>(String(await post("exact", sql)));
+        const [{ columns, values: parsed }] = json.results;
+        const expected = [columns, ...parsed].map((row) => csvLine(row, format)).join("");
+        expect((await post(`fmt=csv&${options}`, sql)).toString("latin1")).toBe(
+          Buffer.from(expected).toString("latin1"),
+        );
+      }),
+      { numRuns: 25 },
+    );
+  },
+);
+
+test("a CSV export heeds rows_max, and begins with one byte order mark", async () => {
+  expect(await shown(await get("fmt=csv&bom&rows_max=2", counted("i")))).toBe("200 \ufeffv,t\r\n1,ü]\r\n2,ü]\r\n");
+});
+
 test("an NDJSON export writes one object per row, for GET and for a POST with parameters", async () => {
   expect(await shown(await get("fmt=ndjson", mixed))).toBe(
     `200 {"@a":"=1+1","b":-2,"c":9007199254740993,"d":2.0,"e":null,"f":"","g":"AP8=","b_2":"x,\\"y\\""}\n`,
@@ -51,7 +103,9 @@ test("a large CSV export is streamed in chunks, and a late SQL error aborts the 
   expect(Buffer.concat(pieces).toString()).toBe(
     `v,t\r\n${Array.from({ length: 100_000 }, (_, at) => `${at + 1},ü]\r\n`).join("")}`,
   );
-  await expect((await get("fmt=csv", counted("iif(i = 99999, json('{' || i), i)"))).text()).rejects.toThrow();
+  await expect(
+    (await get("fmt=csv", counted("iif(i = 99999, json('{' || i), format('%020d', i))"))).text(),
+  ).rejects.toThrow();
 });
 
 test("a CSV export reports errors with status 400 instead of writing them as rows", async () => {
