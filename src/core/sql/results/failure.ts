@@ -81,7 +81,7 @@ export const unknownOutcome = (reason: string): Failure => ({
 export const leftOpenError: Failure = {
   code: "TRANSACTION_UNSUPPORTED",
   message: protocolTexts.leftOpen,
-  rerun: rerun("needs_session"),
+  rerun: /* @__PURE__ */ rerun("needs_session"),
 };
 
 /** The error for a retry whose first answer would have shown one database's data to the users of another. */

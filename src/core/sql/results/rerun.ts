@@ -49,7 +49,7 @@ const targets = {
 export type RerunReason = keyof typeof targets;
 export type RerunTarget = (typeof targets)[RerunReason];
 
-export const rerunReasons: readonly RerunReason[] = Object.keys(targets) as RerunReason[];
+export const rerunReasons: readonly RerunReason[] = /* @__PURE__ */ Object.keys(targets) as RerunReason[];
 
 /** The outcome of an attempt that was given up. */
 export interface Rerun<To extends RerunTarget = RerunTarget> {

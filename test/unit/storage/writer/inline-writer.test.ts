@@ -7,9 +7,9 @@ import { verifyWireEntry } from "../../../../src/core/storage/log/mod.ts";
 import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
 import {
-  createCancelTokens,
   type FromEngine,
   packRequests,
+  rerunCounts,
   SqlMemory,
   unpackResults,
 } from "../../../../src/core/storage/work/mod.ts";
@@ -67,7 +67,7 @@ function effects() {
 const inlineData = (segmentBytes = 256 * 1024) => ({
   dir: node.dir,
   wasm,
-  cells: createCancelTokens(),
+  cells: node.cells,
   extensions: { packs: [], files: [] },
   memory: new SqlMemory(1 << 29).share(),
   foreignKeys: true,
@@ -195,6 +195,7 @@ describe("the main-thread writer", () => {
     });
     const [children] = await node.execute({ endpoint: "request", sql: ["SELECT count(*) FROM child"] });
     expect(children && resultText(children)).toContain("[[1]]");
+    expect(rerunCounts(node.cells).inline_write).toBe(2);
   });
 
   test("the main thread either returns a result for each embedded write of a group commit, or declines all without effect", async () => {
