@@ -1,6 +1,6 @@
 import { assert, isBytes, joinBytes, present, requestId } from "../../base/mod.ts";
 import { kindOfCode } from "../../sql/kinds/mod.ts";
-import type { StatementOptions } from "../../sql/results/mod.ts";
+import { plainOptions, type StatementOptions } from "../../sql/results/mod.ts";
 import { arraysOf } from "./page-changes.ts";
 import { type StatementRequest, urgencies, type WorkRequest } from "./statement-messages.ts";
 
@@ -15,7 +15,7 @@ export interface PackedRequests<Request extends WorkRequest = StatementRequest> 
   /** Changed pages, and bodies too long to be copied. */
   readonly longBodies: readonly Request["body"][];
   /** The distinct options objects. Requests with the same query string share one. */
-  readonly options: readonly StatementOptions[];
+  readonly options: readonly PackedOptions[];
   /** The forward ID of each request, or 0. Null if no request has one. */
   readonly forwardIds: BigUint64Array<ArrayBuffer> | null;
 }
@@ -30,6 +30,36 @@ export const longBodyBytes = 64 * 1024;
 
 const isShort = (body: WorkRequest["body"]): body is Uint8Array<ArrayBuffer> =>
   isBytes(body) && body.length < longBodyBytes;
+
+type OrPlain<Name extends keyof StatementOptions> = StatementOptions[Name] | null;
+
+/** Null stands for the group of `plainOptions`. Cloning all groups would add about 2 µs to a message on Bun, and 10 µs on Node. */
+type PackedOptions = readonly [
+  boolean,
+  OrPlain<"output">,
+  OrPlain<"target">,
+  OrPlain<"limits">,
+  OrPlain<"once">,
+  OrPlain<"local">,
+];
+
+const packOptions = ({ transaction, output, target, limits, once, local }: StatementOptions): PackedOptions => [
+  transaction,
+  output === plainOptions.output ? null : output,
+  target === plainOptions.target ? null : target,
+  limits === plainOptions.limits ? null : limits,
+  once === plainOptions.once ? null : once,
+  local === plainOptions.local ? null : local,
+];
+
+const unpackOptions = ([transaction, output, target, limits, once, local]: PackedOptions): StatementOptions => ({
+  transaction,
+  output: output ?? plainOptions.output,
+  target: target ?? plainOptions.target,
+  limits: limits ?? plainOptions.limits,
+  once: once ?? plainOptions.once,
+  local: local ?? plainOptions.local,
+});
 
 /** Packs requests. The buffers in `transfer` must be transferred with the message and can't be used afterwards. */
 export function packRequests<Request extends WorkRequest>(
@@ -66,12 +96,13 @@ export function packRequests<Request extends WorkRequest>(
   const transfer = arrays.flatMap(({ byteLength, buffer }) =>
     byteLength < longBodyBytes ? [] : (buffer as ArrayBuffer),
   );
-  return { packed: { heads, bytes, longBodies, options, forwardIds }, transfer };
+  return { packed: { heads, bytes, longBodies, options: options.map(packOptions), forwardIds }, transfer };
 }
 
 /** Returns the requests. Small bodies are views of the packed buffer. */
 export function unpackRequests<Request extends WorkRequest>(packed: PackedRequests<Request>): readonly Request[] {
-  const { heads, bytes, longBodies, options, forwardIds } = packed;
+  const { heads, bytes, longBodies, forwardIds } = packed;
+  const options = packed.options.map(unpackOptions);
   assert(heads.length % headLength === 0, "packed requests have whole heads");
   const requests: Request[] = [];
   for (let head = 0; head < heads.length; head += headLength) {

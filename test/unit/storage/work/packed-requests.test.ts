@@ -6,7 +6,11 @@ import { optionsOf, plainOptions } from "../../../../src/core/sql/results/mod.ts
 import { type StatementRequest, urgencies } from "../../../../src/core/storage/work/mod.ts";
 import { packRequests, unpackRequests } from "../../../../src/core/storage/work/packed-requests.ts";
 
-const options = [0, 250].map((dbTimeoutMs) => optionsOf({ transaction: dbTimeoutMs > 0, timings: true, dbTimeoutMs }));
+const options = [
+  plainOptions,
+  optionsOf({ transaction: true, timings: true, dbTimeoutMs: 250 }),
+  optionsOf({ database: "acme", idempotencyKey: { key: "0:k", seq: 1 }, hasForeignKeys: false }),
+];
 
 const request: fc.Arbitrary<StatementRequest> = fc.record({
   id: fc.nat().map(requestId),
@@ -81,4 +85,19 @@ test("packing a commit for a worker thread transfers its large arrays and copies
   const { packed, transfer } = packRequests([{ ...head, body }]);
   expect(unpackRequests(structuredClone(packed, { transfer: [...transfer] }))).toEqual([{ ...head, body: changes() }]);
   expect([body.pages.length, body.rows.length]).toEqual([0, 1]);
+});
+
+test("options with default values are left out of a message", () => {
+  const cancelToken = { slot: 0, key: 1 };
+  const head = {
+    id: requestId(1),
+    kind: kinds.execute.json,
+    cancelToken,
+    forwardId: null,
+    urgency: "ordinary",
+  } as const;
+  const { packed } = packRequests([
+    { ...head, body: new Uint8Array(2), options: optionsOf({ transaction: true, pretty: false }) },
+  ]);
+  expect(packed.options).toEqual([[true, null, null, null, null, null]]);
 });
