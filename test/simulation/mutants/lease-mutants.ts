@@ -21,7 +21,7 @@ export const leaseMutants: readonly Mutant[] = [
     from: "this.keeper?.end();\n      this.keeper = leads ? new LeaseKeeper(context, ports) : null;",
     to: `const statements: typeof context.local.statements = (work, caller) =>
         work.kind.type === "statements" && work.kind.isWrite && work.kind.isHrana && cluster.role !== "leader"
-          ? service.submit({ kind: work.kind, body: work.body, requestOptions: { ...work.requestOptions, linearizableTimeoutMs: 0, timeoutMs: 5_000, redirect: false } }, { ...caller, authorization: null })
+          ? service.submit({ kind: work.kind, body: work.body as Uint8Array<ArrayBuffer>, requestOptions: { ...work.requestOptions, linearizableTimeoutMs: 0, timeoutMs: 5_000, redirect: false } }, { ...caller, authorization: null })
           : context.local.statements(work, caller);
       if (context.closing.aborted) this.keeper?.end();
       this.keeper = leads ? new LeaseKeeper({ ...context, local: { statements } }, ports) : null;`,
