@@ -304,6 +304,20 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["requests/deduplication", "metrics", "consensus/raft", "consensus/node"],
   },
+  "requests/transactions": {
+    modules: [
+      "base",
+      "ports",
+      "sql/kinds",
+      "sql/results",
+      "sql/request",
+      "sql/executor",
+      "consensus/raft",
+      "service",
+      "requests/local",
+    ],
+    types: ["config", "metrics", "sql/words", "storage/work", "storage/threads"],
+  },
   "requests/node": {
     modules: [
       "base",
@@ -315,6 +329,7 @@ export const table: Readonly<Record<string, Module>> = {
       "requests/audit",
       "requests/local",
       "requests/deduplication",
+      "requests/transactions",
     ],
     types: ["config", "consensus/node", "storage/threads", "requests/forwarding"],
   },
@@ -436,7 +451,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   cdc: { modules: ["base", "base/schema", "ports", "sql/results", "storage/rows", "sql/words"], types: ["service"] },
   "api/http": {
-    modules: ["base", "base/streams", "ports", "metrics", "auth", "sql/kinds", "sql/results", "service"],
+    modules: ["base", "base/streams", "ports", "metrics", "auth", "sql/kinds", "sql/results", "service", "sql/request"],
     packages: ["hono"],
   },
   "api/hrana": {

@@ -21,6 +21,7 @@ export { build } from "./build-info.ts";
 export { copiedBytesMax, equalBytes, hexDigit, joinBytes, sameSecret } from "./bytes.ts";
 export { cgroupMemoryLimit } from "./cgroups.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
+export { decodeContinuation, encodeContinuation } from "./continuation.ts";
 export * as dataPaths from "./data-paths.ts";
 export { type DatabaseIdentity, databaseIdentity, databaseNameError } from "./database-name.ts";
 export {
@@ -44,12 +45,12 @@ export {
   cacheOwners,
   freeBytes,
   freeIfLong,
+  freeIfSentOnce,
   type Garbage,
   garbage,
-  freeIfSentOnce,
-  markSentOnce,
   hugeBodyBytes,
   makeRoomFor,
+  markSentOnce,
   sqliteSizes,
 } from "./garbage.ts";
 export { formatGoDuration, goDuration, goTime, parseGoDuration, parseGoTime } from "./go-time.ts";
@@ -86,6 +87,5 @@ export {
   tableActions,
 } from "./table-rules.ts";
 export { encodingOf, isBinary } from "./text/mod.ts";
-export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { Turnover } from "./turnover.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";

@@ -1,9 +1,8 @@
 import type { DirectResult } from "../sql/executor/mod.ts";
-import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
+import { beginSql, hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { beginsWith } from "../sql/words/mod.ts";
 import {
   type BatchResponse,
-  beginSql,
   type Call,
   type CallOptions,
   type CallParameters,

@@ -4,7 +4,6 @@ export type * from "./calls/mod.ts";
 export {
   anyCopy,
   batchResults,
-  beginSql,
   checkedMode,
   closedFailure,
   consistencyOf,

@@ -146,7 +146,7 @@ export class Shutdown {
     await service.stopping();
     await stages.listening?.closeClients({ graceMs: leftOf(requestsMs), noticeMs });
     // Transactions that began in the meantime may have lost their clients, and would block the queue's writes.
-    await stages.built?.services.local.transactions.end(lateWriterMsMax);
+    await stages.built?.services.requests.transactions.end(lateWriterMsMax);
     await queue.close(Math.min(queueMs, leftOf(totalMs)));
     await stages.forming?.outbox?.close();
   }

@@ -89,7 +89,7 @@ async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecur
         Promise.resolve({ type: "failed", error: { type: "not-open" } }),
       memberStopped: (id) => {
         stages.built?.host.peerGone(id);
-        stages.built?.services.local.transactions.memberStopped(id);
+        stages.built?.services.requests.transactions.memberStopped(id);
       },
       arriving: (id) => stages.built?.host.peerSending(id),
       log: (text) => log.log("mux", text),

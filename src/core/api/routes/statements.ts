@@ -1,9 +1,10 @@
 /** Routes that run or describe SQL statements. */
 
-import { actionsOn, tokenOf } from "../../base/mod.ts";
+import { actionsOn } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Caller, OwnRow } from "../../service/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
+import { beginSql, tokenOf } from "../../sql/request/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
 import { quotedName, quotedText, wholeSchema } from "../../sql/words/mod.ts";
 import {
@@ -71,14 +72,7 @@ export const request: FastPathRoute = {
   respond: (request, context) => submitBody("request", "json", request, context),
 };
 
-/** The statement that begins a transaction of each mode. See `readTransactionVerb` for the names. */
-const beginnings: ReadonlyMap<string, string> = new Map([
-  ["deferred", "BEGIN DEFERRED TRANSACTION unlocked"],
-  ["immediate", "BEGIN IMMEDIATE TRANSACTION locked"],
-  ["concurrent", "BEGIN CONCURRENT"],
-  ["parallel", "BEGIN CONCURRENT TRANSACTION parallel"],
-  ["readonly", "BEGIN READONLY"],
-]);
+const modes = ["deferred", "immediate", "concurrent", "parallel", "readonly"] as const;
 const noHeaders = {};
 
 const ownRoute = (respond: (request: HttpRequest, context: RouteContext) => Promise<ApiResponse>): FastPathRoute => ({
@@ -89,13 +83,13 @@ const ownRoute = (respond: (request: HttpRequest, context: RouteContext) => Prom
 
 /** `/db/transaction`: begins a transaction that stays open between requests. */
 export const begin = ownRoute(async (_request, context) => {
-  const mode = context.parameters.mode.toLowerCase();
-  const sql = beginnings.get(mode);
-  if (sql === undefined) return textError(400, "mode must be deferred, immediate, concurrent, parallel or readonly");
+  const asked = context.parameters.mode.toLowerCase();
+  const mode = modes.find((known) => known === asked);
+  if (mode === undefined) return textError(400, "mode must be deferred, immediate, concurrent, parallel or readonly");
   const endpoint = mode === "readonly" ? "query" : "execute";
   const entry = await admit(context, [endpoint]);
   if (!entry.ok) return deniedResponse(entry.error, [endpoint], context.caller);
-  const begun = await runVerb(sql, null, endpoint, { ...context, parameters: entry.value });
+  const begun = await runVerb(beginSql[mode], null, endpoint, { ...context, parameters: entry.value });
   if (!begun.ok) return begun.error;
   return { status: 200, headers: noHeaders, body: JSON.stringify({ tx: tokenOf(begun.value ?? "") }) };
 });

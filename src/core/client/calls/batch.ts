@@ -1,9 +1,9 @@
+import { beginSql } from "../../sql/request/mod.ts";
 import { readTransactionVerb } from "../../sql/words/mod.ts";
 import { splitCall } from "./call-arguments.ts";
 import type { BatchStatement } from "./database.ts";
 import { failure, type HranaFailure, statementFailure } from "./failure.ts";
 import { isSql } from "./sql-template.ts";
-import { beginSql } from "./transaction-modes.ts";
 import {
   type EncodedStatement,
   encodeStatement,

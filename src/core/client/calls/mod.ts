@@ -17,7 +17,6 @@ export {
 export { sql } from "./sql-template.ts";
 export {
   type AttemptMode,
-  beginSql,
   checkedMode,
   retryConflicts,
   type TransactionAttempt,

@@ -1,18 +1,10 @@
+import { beginSql } from "../../sql/request/mod.ts";
 import type { TransactionMode } from "./database.ts";
 import { failure } from "./failure.ts";
 
-/** `yielding` is a deferred transaction that begins with the write lock, and gives it up if it only reads for long. */
+/** See `beginSql` for `yielding`. */
 export type AttemptMode = TransactionMode | "yielding";
 
-/** The name `locked` keeps the lock on a node that turns a plain BEGIN IMMEDIATE into a parallel transaction. */
-export const beginSql: Readonly<Record<AttemptMode, string>> = {
-  immediate: "BEGIN IMMEDIATE TRANSACTION locked",
-  deferred: "BEGIN DEFERRED TRANSACTION unlocked",
-  concurrent: "BEGIN CONCURRENT",
-  parallel: "BEGIN CONCURRENT TRANSACTION parallel",
-  readonly: "BEGIN READONLY",
-  yielding: "BEGIN EXCLUSIVE TRANSACTION yielding",
-};
 const modes = Object.keys(beginSql).filter((mode) => mode !== "yielding");
 
 /** After this many conflicts a parallel transaction takes the write lock, so that it can't starve. */

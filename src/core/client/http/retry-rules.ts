@@ -1,7 +1,7 @@
 import { isError } from "../../base/mod.ts";
-import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
+import { beginSql, hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { readStatement, WordReader } from "../../sql/words/mod.ts";
-import { beginSql, type HranaRequest } from "../mod.ts";
+import type { HranaRequest } from "../mod.ts";
 import { isHarmlessPragma, type RequestKind } from "../protocol/mod.ts";
 
 const encoder = new TextEncoder();

@@ -6,8 +6,8 @@ import { asOwnSql } from "../../sql/results/mod.ts";
 import type { ShortReads } from "../../storage/threads/mod.ts";
 import { clientName, type Members } from "../audit/mod.ts";
 import { type Activity, correlationPrefix, type TrackedActivity } from "./activity.ts";
+import type { SessionRunner } from "./session-runner.ts";
 import type { Task } from "./task.ts";
-import type { Transactions } from "./transactions.ts";
 
 const rowsMax = 200;
 /** Younger requests are not listed. */
@@ -46,7 +46,7 @@ interface MonitorParts {
     readonly tasks: readonly Task[];
     readonly writer: { readonly busyMs: number; readonly isStalled: boolean };
   };
-  readonly transactions: Pick<Transactions, "activities">;
+  readonly transactions: Pick<SessionRunner, "activities">;
   readonly userOf: FindUser;
   confirmLeadership(): Promise<boolean>;
   readonly ports: Pick<RuntimePorts, "clock" | "timers">;

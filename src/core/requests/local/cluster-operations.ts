@@ -7,8 +7,8 @@ import type { SettingsChange } from "../../storage/log/mod.ts";
 import { type ChangeResult, membersOutcome, stepdownError, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
+import type { SessionRunner } from "./session-runner.ts";
 import { type ClusterOutcome, clusterOutcome, settingsError } from "./task-outcomes.ts";
-import type { Transactions } from "./transactions.ts";
 
 /** Retry interval of a membership change that is blocked by another. */
 const pauseMs = 50;
@@ -17,9 +17,9 @@ const pauseMs = 50;
 export class ClusterOperations {
   readonly #host: RequestContext;
   readonly #timers: Timers;
-  readonly #transactions: Pick<Transactions, "drain">;
+  readonly #transactions: Pick<SessionRunner, "drain">;
 
-  constructor(host: RequestContext, timers: Timers, transactions: Pick<Transactions, "drain">) {
+  constructor(host: RequestContext, timers: Timers, transactions: Pick<SessionRunner, "drain">) {
     this.#host = host;
     this.#timers = timers;
     this.#transactions = transactions;

@@ -1,6 +1,15 @@
 /** requests/local: runs requests on this node, from admission to result. */
 
-export { type Activity, correlationIdOf, endedReply, endOutcomeOf } from "./activity.ts";
+export {
+  type Activity,
+  correlationIdOf,
+  endedReply,
+  endedTransaction,
+  endOutcomeOf,
+  hasEnded,
+  isCommitting,
+  type TrackedActivity,
+} from "./activity.ts";
 export { ActivityMonitor } from "./activity-monitor.ts";
 export { type ChangeResult, stepdownError, type WaitLimit } from "./cluster-change.ts";
 export type { ClusterOperations } from "./cluster-operations.ts";
@@ -12,15 +21,17 @@ export {
   type RecentWrite,
   type StartWork,
 } from "./deduplication-hooks.ts";
-export { EventTask } from "./event-task.ts";
+export { EventTask, type TaskEvent } from "./event-task.ts";
 export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations, type LocalParts } from "./local-operations.ts";
+export type { LockRequest } from "./lock-request.ts";
 export { type LongWriteSizes, LongWrites } from "./long-writes.ts";
 export {
   canceled,
   type Fate,
   type LocalReply,
   type NotLeader,
+  notKept,
   refusalReply,
   type UnknownOutcome,
   unsoundReply,
@@ -35,6 +46,7 @@ export {
   isRetryable,
   isTransactional,
   localSql,
+  mayArriveAgain,
   mayCommit,
   mayMove,
   movable,
@@ -45,12 +57,11 @@ export {
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";
+export type { SessionRunner } from "./session-runner.ts";
 export type { ForeignKeySetting } from "./standalone-pragmas.ts";
 export { StatementTask } from "./statement-task.ts";
 export { Task } from "./task.ts";
-export type { ClusterOutcome } from "./task-outcomes.ts";
-export { notKept } from "./transaction-errors.ts";
-export { Transactions } from "./transactions.ts";
+export type { ClusterOutcome, IndexOutcome } from "./task-outcomes.ts";
 export { type UploadMessage, type UploadOutcome, UploadTask } from "./upload-task.ts";
 export { WriteLock } from "./write-lock.ts";
 export { WriterShares } from "./writer-shares.ts";

@@ -6,6 +6,7 @@ import type { Reply } from "../../service/mod.ts";
 import {
   type ErrorReply,
   errorReply,
+  type Failure,
   plainFailure,
   refusal,
   type TextReply,
@@ -60,3 +61,9 @@ export const lossTexts: Readonly<Record<LossReason, string>> = {
  * Null: there is nothing to add to the reply.
  */
 export type Fate = "written" | "refused" | "stopped" | "ended" | UnknownOutcome | null;
+
+/** For a request that arrives again. */
+export const notKept: Failure = {
+  message: "the request was carried out, but its answer is too long to be repeated",
+  code: "ANSWER_TOO_LONG",
+};

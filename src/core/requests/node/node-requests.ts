@@ -28,6 +28,7 @@ import {
   WriteLock,
   WriterShares,
 } from "../local/mod.ts";
+import { type TransactionOperations, Transactions } from "../transactions/mod.ts";
 import type { RequestEffect, RequestEffects, RequestsHost } from "./host-interface.ts";
 import { PendingCommits } from "./pending-commits.ts";
 import { RequestTable } from "./request-table.ts";
@@ -55,6 +56,7 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
   readonly longWrites: LongWrites;
   readonly statementTable: StatementTable;
   readonly statementLog: StatementLog;
+  readonly transactions: Transactions;
   readonly local: LocalOperations;
   readonly activity: ActivityMonitor;
   readonly servedBy: string;
@@ -108,22 +110,27 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
     this.statementTable = new StatementTable(config.memoryPlan.sizes.isSmall ? 1_250 : 5_000);
     const members = () => this.cluster.configuration;
     this.statementLog = new StatementLog({ members, userOf: loggedUserOf(credentials), timers, log });
+    const operations: TransactionOperations = {
+      userOf,
+      revocations: new Revocations(credentials.isRevoked, timers),
+      timedOut: (tracked) => void this.activity.log("a transaction took too long and was rolled back", tracked),
+      statements: (work, caller) => this.local.statements(work, caller),
+      readIndex: (requester, caller) => this.local.readIndex(requester, caller),
+    };
+    this.transactions = new Transactions(this, operations, ports, config.transactions);
     this.local = new LocalOperations({
       ...features,
       host: this,
       keys: new AutomaticKeys(this, ports.clock, options.mayLackVolume),
       ports,
-      limits: config.transactions,
+      sessions: this.transactions,
       log,
-      userOf,
-      revocations: new Revocations(credentials.isRevoked, timers),
       backedUp: options.backedUp,
-      timedOut: (tracked) => void this.activity.log("a transaction took too long and was rolled back", tracked),
     });
     this.activity = new ActivityMonitor({
       host: this,
       confirmLeadership: async () => (await this.local.readIndex(null, housekeeper)).type === "index",
-      transactions: this.local.transactions,
+      transactions: this.transactions,
       userOf,
       ports,
       log,
@@ -165,7 +172,7 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
     this.writerShares.forget(name);
     this.statementTable.forget(name);
     for (const task of this.tasks) task.vacated(name);
-    this.local.transactions.vacated(name);
+    this.transactions.vacated(name);
     this.local.standalonePragmas.vacated(name);
   }
 

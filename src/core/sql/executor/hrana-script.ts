@@ -8,7 +8,7 @@ import type {
   HranaStep,
   ParsedStatement,
 } from "../request/mod.ts";
-import { bindHrana, encodeBaton, stateOf } from "../request/mod.ts";
+import { bindHrana, encodeBaton, modeOf, stateOf } from "../request/mod.ts";
 import {
   entryBytes,
   type Failure,
@@ -303,7 +303,7 @@ export class HranaScript implements ResultSink {
       scope.connection.forgetSchema();
       return conflict;
     }
-    const mode = verb.type === "begin" ? verb.mode : "deferred";
+    const mode = verb.type === "begin" ? modeOf(verb) : "deferred";
     const error = (scope.needsLockToBegin(mode) ? yield "lock" : null) ?? scope.change(verb.type, mode);
     return error ?? (scope.needsCommit() ? yield "commit" : null);
   }

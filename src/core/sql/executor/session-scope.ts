@@ -1,5 +1,5 @@
 import type { Outcome, TableRules } from "../../base/mod.ts";
-import { hasTemporaryObjects, withSettings } from "../request/mod.ts";
+import { hasTemporaryObjects, type ModeOverrides, withSettings } from "../request/mod.ts";
 import {
   type Failure,
   isConstraint,
@@ -46,10 +46,7 @@ export interface SessionOptions {
   readonly commitsOnce?: boolean;
   /** True if the request's node can send it again without `commitsOnce`. */
   readonly mayMove?: boolean;
-  /** True if `BEGIN IMMEDIATE` means `BEGIN PARALLEL` in this request (`-tx-parallel`). */
-  readonly isParallel?: boolean;
-  /** True if a deferred BEGIN means `BEGIN IMMEDIATE` in this request (`-tx-immediate`). */
-  readonly isImmediate?: boolean;
+  readonly modes?: ModeOverrides | undefined;
 }
 
 /** Options that last as long as a session. */
@@ -300,9 +297,7 @@ export class SessionScope extends Scope {
   }
 
   #modeOf(mode: TransactionMode): TransactionMode {
-    const { isImmediate, isParallel } = this.#requestOptions;
-    if (mode !== "immediate" && !(mode === "deferred" && isImmediate === true)) return mode;
-    return isParallel === true ? "parallel" : "immediate";
+    return this.#requestOptions.modes?.[mode] ?? mode;
   }
 
   #begin(mode: TransactionMode): StatementError | null {

@@ -6,7 +6,7 @@ import { decodeContinuation, parseJson } from "../../base/mod.ts";
 import type { BodyFormat, RequestKind } from "../kinds/mod.ts";
 import { beginsWith, statementRanges, tokensOf, wordOf } from "../words/mod.ts";
 import { formatOfPart, joinBatch, lengthBytes, splitBatch } from "./batch.ts";
-import { decodeBaton } from "./hrana-stream.ts";
+import { decodeBaton } from "./baton.ts";
 import { type KnownSchema, sqlSummary } from "./sql-summary.ts";
 
 /** How much of a body `bodySummary` reads. */

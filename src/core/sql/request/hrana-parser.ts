@@ -1,6 +1,7 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
+import { decodeBaton } from "./baton.ts";
 import { BodyReader, InvalidBodyError, type ParseMemory, refuse } from "./body-reader.ts";
-import { decodeBaton, type HranaStream, newStream } from "./hrana-stream.ts";
+import { type HranaStream, newStream } from "./hrana-stream.ts";
 import { readNamedValue, readValue } from "./hrana-values.ts";
 import {
   asInt32,

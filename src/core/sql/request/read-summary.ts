@@ -1,6 +1,7 @@
 import { decodeContinuation } from "../../base/mod.ts";
 import type { BodyFormat } from "../kinds/mod.ts";
 import { beginsWith, readStatement, type StatementWords } from "../words/mod.ts";
+import { isSessionBaton, mayCarryTimeout, sessionBatonSource } from "./baton.ts";
 import { closeList, closeObject, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
 import { plainWrite, type RequestSummary, SummaryBuilder } from "./summary.ts";
@@ -9,10 +10,8 @@ import { plainWrite, type RequestSummary, SummaryBuilder } from "./summary.ts";
 const readBytesMax = 64 * 1024;
 /** How much of a large body's end, or of a baton's beginning, is searched. */
 const batonBytesMax = 512;
-const statefulBaton = String.raw`[12]\.[0-9a-f]{32}\.\d{1,15}\.\d{1,15}`;
-const wholeBaton = new RegExp(`^${statefulBaton}$`);
 /** These can't match inside a JSON string, where the quotes would be escaped. */
-const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${statefulBaton})"`);
+const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${sessionBatonSource})"`);
 const lastRequests = /"(?:sql|type)"\s*:\s*"([^"]*)/g;
 const isEnding = beginsWith("commit", "end", "rollback", "close");
 
@@ -137,12 +136,11 @@ function walkRequests(json: Uint8Array): SummaryBuilder {
   return summary;
 }
 
-/** A stateless baton lists the stream's settings first, so its beginning is enough to find `busy_timeout`. */
 function readBaton(json: Uint8Array, start: number, end: number, summary: SummaryBuilder): void {
   const baton = decoder.decode(json.subarray(start + 1, Math.min(end, start + batonBytesMax)));
   summary.hasBaton = true;
-  if (wholeBaton.test(baton)) summary.baton = baton;
-  else summary.hasTimeout ||= baton.includes("busy_timeout");
+  if (isSessionBaton(baton)) summary.baton = baton;
+  else summary.hasTimeout ||= mayCarryTimeout(baton);
 }
 
 /** Returns the name that matches the string between the two quotes, or null. */

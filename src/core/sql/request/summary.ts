@@ -1,36 +1,22 @@
 import {
   isOn,
-  isOptimistic,
   readStatement,
   type StatementWords,
   statementEnd,
   type TableChange,
   type TransactionMode,
 } from "../words/mod.ts";
+import { afterBegin, afterEnd, modeOf, type Opening, type TransactionFacts } from "./transaction-terms.ts";
 
 /** A guess at what a request does, from the keywords of its SQL alone. Used for routing, where a wrong guess only costs time. */
-export interface RequestSummary {
-  /** True if a statement surely writes. Otherwise a reader tries the request first. */
-  readonly writes: boolean;
+export interface RequestSummary extends TransactionFacts {
   /** The baton of a stream with an open transaction or temporary objects, or null. */
   readonly baton: string | null;
-  /** Mode of the transaction that stays open after the request, or null. */
-  readonly leavesOpen: TransactionMode | null;
-  /** True if it creates temporary tables, views or triggers. These last as long as its stream. */
-  readonly isTemporary: boolean;
   /**
    * How it may commit: implicitly by a write in autocommit mode, or explicitly by COMMIT or RELEASE. `statistics` means only by
    * `PRAGMA optimize`, which is a hint that may be skipped or repeated.
    */
   readonly commits: "never" | "statistics" | "implicitly" | "explicitly";
-  /** True if its transaction certainly writes and has no `busy_timeout` of its own. The node then takes the lock first. */
-  readonly needsLock: boolean;
-  /** True if it begins a transaction to which `-tx-parallel` applies. */
-  readonly mayBeParallel: boolean;
-  /** What changes with `-tx-immediate`. Null unless it leaves a transaction open that a plain BEGIN has begun. */
-  readonly asImmediate: Pick<RequestSummary, "writes" | "leavesOpen" | "needsLock" | "mayBeParallel"> | null;
-  /** True if it begins a deferred transaction that holds the write lock until it has only read for long. */
-  readonly isYielding: boolean;
   /** True if the body is too large to scan completely. The unscanned rest may commit anything. */
   readonly isPartial: boolean;
   /** The PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
@@ -55,10 +41,9 @@ const unread: RequestSummary = {
   leavesOpen: null,
   isTemporary: false,
   commits: "never",
-  needsLock: false,
-  mayBeParallel: false,
-  asImmediate: null,
-  isYielding: false,
+  opening: null,
+  hasTimeout: false,
+  isRepeatable: true,
   isPartial: false,
   pragmas: [],
   loneForeignKeys: null,
@@ -78,7 +63,6 @@ const isPragmaOrNothing = ({ type }: StatementWords): boolean => type === "pragm
 /** Builds a `RequestSummary` from a request's statements, in order. */
 export class SummaryBuilder {
   baton: string | null = null;
-  /** True if the client has set a `busy_timeout`. Only its session knows the value. */
   hasTimeout = false;
   /** True if it continues a stream. */
   hasBaton = false;
@@ -91,14 +75,10 @@ export class SummaryBuilder {
   /** True if other statements follow a PRAGMA in one of rqlite's texts. */
   #hasScript = false;
   #writes = false;
-  #isLocked = false;
-  #isYielding = false;
-  #isPlain = false;
   #isTemporary = false;
   #commits: RequestSummary["commits"] = "never";
   #mode: TransactionMode | null = null;
-  /** Mode of the last BEGIN, even if its transaction has ended. */
-  #begun: TransactionMode | null = null;
+  #opening: Opening | null = null;
   /** Name of the savepoint that has begun the transaction. */
   #outermost: string | null = null;
 
@@ -150,11 +130,8 @@ export class SummaryBuilder {
         if (words.name === "optimize") this.#mayAnalyze();
         break;
       case "begin":
-        this.#mode ??= words.mode;
-        this.#begun = this.#mode;
-        this.#isLocked ||= words.isLocked === true;
-        this.#isPlain = words.isPlain === true;
-        this.#isYielding = words.isYielding === true;
+        this.#mode ??= modeOf(words);
+        this.#opening = afterBegin(this.#opening, words, this.#mode);
         break;
       case "savepoint":
         if (this.#mode === null) this.#outermost = words.name;
@@ -196,7 +173,7 @@ export class SummaryBuilder {
   #end(): void {
     this.#mode = null;
     this.#outermost = null;
-    this.#isPlain = false;
+    this.#opening = afterEnd(this.#opening);
   }
 
   /** Returns the summary of a request without a stream, which can't leave anything open. */
@@ -209,20 +186,17 @@ export class SummaryBuilder {
 
   take(isPartial: boolean): RequestSummary {
     const isTemporary = this.#isTemporary;
-    const writes = this.#writes || this.#begun === "immediate" || this.#begun === "exclusive";
-    const [mayLock, mayRepeat] = [!isTemporary && !this.hasTimeout, this.#commits === "never" && !isPartial];
+    const opening = this.#opening;
+    const writes = this.#writes || opening?.mode === "immediate" || opening?.mode === "exclusive";
     return {
       writes,
       baton: this.baton,
       leavesOpen: this.#mode,
       isTemporary,
       commits: isTemporary ? "explicitly" : this.#commits,
-      needsLock: writes && mayLock && !isOptimistic(this.#begun),
-      mayBeParallel: this.#mode === "immediate" && !this.#isLocked && mayRepeat,
-      asImmediate: this.#isPlain
-        ? { writes: true, leavesOpen: "immediate", needsLock: mayLock, mayBeParallel: mayRepeat }
-        : null,
-      isYielding: this.#isYielding,
+      opening,
+      hasTimeout: this.hasTimeout,
+      isRepeatable: this.#commits === "never" && !isPartial,
       isPartial,
       pragmas: this.#pragmas,
       loneForeignKeys: this.#hasOthers || isPartial ? null : this.#loneForeignKeys(),

@@ -19,6 +19,7 @@ export { type StatementEffect, scriptEffect, statementEffect, storesNoData } fro
 export { type StatementKind, statementKind } from "./statement-kind.ts";
 export { templateOf } from "./statement-template.ts";
 export {
+  type BeginVerb,
   endsTransaction,
   insertsRows,
   isOn,

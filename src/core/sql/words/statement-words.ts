@@ -9,19 +9,17 @@ export type TransactionMode = (typeof modes)[number];
 /** Whether transactions of this mode write without the lock, and are validated at their COMMIT. */
 export const isOptimistic = (mode: TransactionMode | null): boolean => mode === "concurrent" || mode === "parallel";
 
-/** A statement that begins or ends a transaction, with the position behind it. */
-export type TransactionVerb = {
+/** A BEGIN as it is written. `sql/request/transaction-terms.ts` knows what it means. */
+export interface BeginVerb {
+  readonly type: "begin";
+  readonly keyword: TransactionMode | null;
+  /** In lower case. */
+  readonly name: string | null;
   readonly end: number;
-} /** `isLocked` is set by the name `locked`, which exempts a transaction from `-tx-parallel`. `-tx-immediate` applies if it `isPlain`. */ & (
-  | {
-      readonly type: "begin";
-      readonly mode: TransactionMode;
-      readonly isLocked?: true;
-      readonly isYielding?: true;
-      readonly isPlain?: true;
-    }
-  | { readonly type: "commit" | "rollback" }
-);
+}
+
+/** A statement that begins or ends a transaction, with the position behind it. */
+export type TransactionVerb = BeginVerb | { readonly type: "commit" | "rollback"; readonly end: number };
 
 /**
  * Reads a plain BEGIN, COMMIT or ROLLBACK at `from`. Returns null for all other statements, and so for those that only
@@ -31,19 +29,12 @@ export function readTransactionVerb(sql: Uint8Array, from = 0): TransactionVerb 
   const words = new WordReader(sql, from);
   const verb = words.takeOneOf(verbs);
   if (verb === null) return null;
-  const mode = verb === "begin" ? words.takeOneOf(modes) : null;
+  const keyword = verb === "begin" ? words.takeOneOf(modes) : null;
   const name = words.take("transaction") ? words.name() : null;
   if (!words.isAtEnd || name === "to") return null;
   const end = Math.min(sql.length, words.at + 1);
-  if (verb !== "begin") return { type: verb === "rollback" ? verb : "commit", end };
-  // Our clients use these names.
-  if (mode === "concurrent" && name === "parallel") return { type: verb, mode: name, end };
-  if (mode === "immediate" && name === "locked") return { type: verb, mode, end, isLocked: true };
-  if (mode === "exclusive" && name === "yielding") return { type: verb, mode: "deferred", end, isYielding: true };
-  // Any name, such as our clients' `unlocked`, exempts a transaction from `-tx-immediate`.
-  if ((mode ?? "deferred") === "deferred" && name === null) return { type: verb, mode: "deferred", end, isPlain: true };
-  // libSQL's clients begin with BEGIN TRANSACTION READONLY, which is a mere name for SQLite.
-  return { type: verb, mode: name === "readonly" ? name : (mode ?? "deferred"), end };
+  if (verb === "begin") return { type: verb, keyword, name, end };
+  return { type: verb === "rollback" ? verb : "commit", end };
 }
 
 /** The meaning of a statement by its keywords. It tells where the statement runs best, and SQLite has the last word. */

@@ -8,7 +8,7 @@ import {
 } from "../../../../src/core/requests/local/request-routing.ts";
 import { close, execute, StreamClient, script } from "../../../support/stream-client.ts";
 import { open } from "../../../support/this-runtime.ts";
-import { workOf } from "../../../unit/requests/local/leader-double.ts";
+import { workOf } from "../../../unit/requests/transactions/leader-double.ts";
 
 async function start() {
   const db = await open({ memory: true });

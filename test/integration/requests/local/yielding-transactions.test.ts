@@ -2,10 +2,11 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { nodeId } from "../../../../src/core/base/mod.ts";
 import { Pool } from "../../../../src/core/client/adapters/connections.ts";
-import { beginSql, encodeExecution } from "../../../../src/core/client/mod.ts";
+import { encodeExecution } from "../../../../src/core/client/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
+import { beginSql } from "../../../../src/core/sql/request/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
-import { caller, Leader, workOf } from "../../../unit/requests/local/leader-double.ts";
+import { caller, Leader, workOf } from "../../../unit/requests/transactions/leader-double.ts";
 
 /** Advances the clock in steps of the interval at which the lock holder checks for waiting writes. */
 async function pass(leader: Leader, ms: number): Promise<void> {

@@ -48,7 +48,7 @@ test("the request pre-scan detects that a request which only stores SQL and begi
   const stored = { type: "store_sql", sql_id: 1, sql: "DELETE FROM foo" };
   const steps = [{ stmt: { sql: "BEGIN", sql_id: null } }, { stmt: { sql_id: 1 } }];
   const begin = { type: "batch", batch: { steps } };
-  expect(summary(stored, execute("PRAGMA foreign_keys=0"), begin)).toMatchObject({ commits: "never", needsLock: true });
+  expect(summary(stored, execute("PRAGMA foreign_keys=0"), begin)).toMatchObject({ commits: "never", writes: true });
   expect(summary({ type: "execute", stmt: { sql_id: 1 } }, begin).commits).toBe("implicitly");
   expect(summary(execute("PRAGMA user_version=2"), begin).commits).toBe("implicitly");
   expect(summary(execute("PRAGMA optimize"), begin).commits).toBe("statistics");
@@ -56,13 +56,11 @@ test("the request pre-scan detects that a request which only stores SQL and begi
   expect(summary(batch("BEGIN", "COMMIT", "BEGIN")).commits).toBe("explicitly");
 });
 
-test("the request pre-scan asks for the write lock in advance only if the transaction will certainly wait for it", () => {
-  expect(summary(execute("BEGIN IMMEDIATE")).needsLock).toBe(true);
-  expect(summary(execute("BEGIN")).needsLock).toBe(false);
-  expect(summary(batch("BEGIN CONCURRENT", "DELETE FROM t")).needsLock).toBe(false);
-  expect(summary(batch("PRAGMA busy_timeout=5", "BEGIN IMMEDIATE")).needsLock).toBe(false);
+test("the request pre-scan finds a busy_timeout in the SQL or in the baton", () => {
+  expect(summary(execute("BEGIN IMMEDIATE")).hasTimeout).toBe(false);
+  expect(summary(batch("PRAGMA busy_timeout=5", "BEGIN IMMEDIATE")).hasTimeout).toBe(true);
   const requests = [execute("BEGIN IMMEDIATE")];
-  expect(pipeline({ baton: '0.0.0.0.[["busy_timeout","5"]]', requests }).needsLock).toBe(false);
+  expect(pipeline({ baton: '0.0.0.0.[["busy_timeout","5"]]', requests }).hasTimeout).toBe(true);
 });
 
 test("the request pre-scan reads each byte a few times, even if no statement closes its comment", () => {

@@ -4,24 +4,25 @@ import { readTransactionVerb } from "../../../../src/core/sql/words/mod.ts";
 const read = (sql: string, from = 0): string | null => {
   const verb = readTransactionVerb(new TextEncoder().encode(sql), from);
   if (verb === null) return null;
-  return `${verb.type === "begin" ? verb.mode : verb.type}|${new TextDecoder().decode(new TextEncoder().encode(sql).subarray(verb.end))}`;
+  const words = verb.type === "begin" ? [verb.type, verb.keyword, verb.name && `'${verb.name}'`] : [verb.type];
+  return `${words.filter((word) => word !== null).join(" ")}|${new TextDecoder().decode(new TextEncoder().encode(sql).subarray(verb.end))}`;
 };
 
 test.each([
-  ["BEGIN", "deferred|"],
-  ["begin transaction", "deferred|"],
-  ["BEGIN DEFERRED TRANSACTION named; SELECT 1", "deferred| SELECT 1"],
-  ["BEGIN IMMEDIATE;", "immediate|"],
-  ["BEGIN EXCLUSIVE", "exclusive|"],
-  ["BEGIN CONCURRENT", "concurrent|"],
-  ["BEGIN READONLY", "readonly|"],
-  ["BEGIN TRANSACTION READONLY", "readonly|"],
-  [" ;; -- first\n /* then */ BEGIN /* é */ IMMEDIATE -- last", "immediate|"],
-  [`\ufeffBEGIN ${" ".repeat(250)}IMMEDIATE`, "immediate|"],
+  ["BEGIN", "begin|"],
+  ["begin transaction", "begin|"],
+  ["BEGIN DEFERRED TRANSACTION named; SELECT 1", "begin deferred 'named'| SELECT 1"],
+  ["BEGIN IMMEDIATE;", "begin immediate|"],
+  ["BEGIN EXCLUSIVE", "begin exclusive|"],
+  ["BEGIN CONCURRENT", "begin concurrent|"],
+  ["BEGIN READONLY", "begin readonly|"],
+  ["BEGIN TRANSACTION READONLY", "begin 'readonly'|"],
+  [" ;; -- first\n /* then */ BEGIN /* é */ IMMEDIATE -- last", "begin immediate|"],
+  [`\ufeffBEGIN ${" ".repeat(250)}IMMEDIATE`, "begin immediate|"],
   ["COMMIT", "commit|"],
   ["END TRANSACTION;INSERT", "commit|INSERT"],
   ["ROLLBACK TRANSACTION", "rollback|"],
-])("readTransactionVerb recognizes the verb, mode and end of %j", (sql, expected) => {
+])("readTransactionVerb recognizes the verb, keyword, name and end of %j", (sql, expected) => {
   // Offsets count bytes, not characters.
   expect(read(sql.replace("é", "e"))).toBe(expected);
   expect(readTransactionVerb(new TextEncoder().encode(sql))).not.toBeNull();

@@ -8,24 +8,10 @@ export interface Continuation {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-const tokenPattern = /^[0-9a-f]{32}\.\d{1,15}$/;
-const batonPattern = /^1\.([0-9a-f]{32})\.\d{1,15}\.(\d{1,15})$/;
 const headPattern = /^(\S+) (json|text)$/;
 const headBytesMax = 80;
 const lineFeed = 0x0a;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
-
-/** Returns the token that identifies a transaction across its requests, or null if the baton belongs to none. */
-export function tokenOf(baton: string): string | null {
-  const [, id, since] = batonPattern.exec(baton) ?? [];
-  return id === undefined || since === undefined ? null : `${id}.${since}`;
-}
-
-/** Returns the baton for request number `seq`, or null if the token is malformed. */
-export function batonOf(token: string, seq: number): string | null {
-  const [id, since] = token.split(".");
-  return tokenPattern.test(token) ? `1.${id}.${seq}.${since}` : null;
-}
 
 /** Puts baton and format in a line before the body. */
 export function encodeContinuation({ baton, format, body }: Continuation): Uint8Array<ArrayBuffer> {

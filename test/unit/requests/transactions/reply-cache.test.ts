@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ReplyCache } from "../../../../src/core/requests/local/reply-cache.ts";
+import { ReplyCache } from "../../../../src/core/requests/transactions/reply-cache.ts";
 import { cannotCollect, survivors } from "../../../support/collected.ts";
 
 test.skipIf(cannotCollect)(

@@ -1,4 +1,4 @@
-import type { LocalReply } from "./refusal-reply.ts";
+import type { LocalReply } from "../local/mod.ts";
 
 /** Larger replies are not cached. */
 const answerBytesMax = 64 * 1024;

@@ -5,14 +5,12 @@
  * node is lost. A yielding transaction that has only read is not rolled back, but releases them. None of this decides about data, because the
  * engine validates every COMMIT, with or without the lock.
  *
- * A *yielding* transaction, which the Drizzle adapter begins, is a deferred one for which the main thread takes the lock in advance. Its
- * SQL is `BEGIN EXCLUSIVE TRANSACTION yielding`.
+ * A *yielding* transaction, which the Drizzle adapter begins, is a deferred one for which the main thread takes the lock in advance.
  */
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import type { Failure } from "../../sql/results/mod.ts";
-import type { LockRequest } from "./lock-request.ts";
-import type { RequestContext } from "./request-context.ts";
+import type { LockRequest, RequestContext } from "../local/mod.ts";
 import { failure } from "./transaction-errors.ts";
 
 /** How often the lock holder checks for waiting writes, and whether the client's node is still alive. */
@@ -34,7 +32,7 @@ interface Locks {
   readonly lockRequest: LockRequest | null;
 }
 
-export interface LockParts {
+interface LockParts {
   readonly host: RequestContext;
   readonly timers: Pick<Timers, "after">;
   readonly limits: TransactionLimits;

@@ -7,8 +7,8 @@ import {
   noCommit,
   type RequestCommit,
   type RequestEnd,
-} from "../../../../src/core/requests/local/request-end.ts";
-import { answerLost, expired, failure } from "../../../../src/core/requests/local/transaction-errors.ts";
+} from "../../../../src/core/requests/transactions/request-end.ts";
+import { answerLost, expired, failure } from "../../../../src/core/requests/transactions/transaction-errors.ts";
 import { noSuchDatabase } from "../../../../src/core/sql/request/mod.ts";
 import { type Failure, failedReply } from "../../../../src/core/sql/results/mod.ts";
 import { replyOf } from "./leader-double.ts";

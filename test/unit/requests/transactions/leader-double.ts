@@ -1,13 +1,14 @@
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
-import { type StatementWork, summaryOfWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
+import { type StatementWork, summaryOfWork } from "../../../../src/core/requests/local/mod.ts";
 import type { IndexOutcome } from "../../../../src/core/requests/local/task-outcomes.ts";
+import { Transactions } from "../../../../src/core/requests/transactions/mod.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { failureOfBody, type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { PageChanges, SessionCommand, SessionStep } from "../../../../src/core/storage/work/mod.ts";
-import { HostDouble, transactionLimits } from "./host-double.ts";
+import { HostDouble, transactionLimits } from "../local/host-double.ts";
 
 export const caller: Caller = { isClosed: () => false, remoteAddress: "", authorization: null };
 export const requestOptions = {
