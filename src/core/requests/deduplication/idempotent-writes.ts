@@ -20,6 +20,8 @@ import {
   type LocalReply,
   leadsIn,
   notKept,
+  type Plan,
+  planOf,
   type RecentWrite,
   type SqlRequest,
   StatementTask,
@@ -64,7 +66,12 @@ export class IdempotentWrites {
     this.#host = host;
   }
 
-  async run(work: SqlRequest & WorkOrigin, forwardId: ForwardAttempt, caller: Caller): Promise<IdempotentResult> {
+  async run(
+    work: SqlRequest & WorkOrigin,
+    forwardId: ForwardAttempt,
+    caller: Caller,
+    plan: Plan = planOf(work),
+  ): Promise<IdempotentResult> {
     const { recent } = this.#host;
     const { id, sinceIndex, isRetry } = forwardId;
     if (gateRefusal(this.#host) !== null && leadsIn(this.#host, forwardId.term)) await awaitGate(this.#host);
@@ -86,7 +93,7 @@ export class IdempotentWrites {
       if (await recent.isCommitted(known)) return this.#replyOf(known, work);
     }
     if (!recent.covers(sinceIndex)) return isRetry ? forgotten : this.#outdated(caller);
-    return outcomeOf(await this.#start(work, forwardId, caller), forwardId, caller);
+    return outcomeOf(await this.#start(work, plan, forwardId, caller), forwardId, caller);
   }
 
   /** Writes that changed nothing can fill the cache without any commit. No index is recent enough then, until a strong read adds an entry. */
@@ -95,12 +102,12 @@ export class IdempotentWrites {
     if (!host.recent.covers(host.node.commitIndex)) {
       const read = { kind: kinds.query.text, body: new Uint8Array(0), isBarrier: true } as const;
       const work = { ...read, requestOptions: internalOptions("strong") };
-      await new Promise((ended) => new StatementTask(host, work, caller, ended).run());
+      await new Promise((ended) => new StatementTask(host, work, caller, ended).run(planOf(work)));
     }
     return { type: "outdated", index: host.node.commitIndex };
   }
 
-  #start(work: SqlRequest, forwardId: ForwardAttempt, caller: Caller): Promise<WriteOutcome> {
+  #start(work: SqlRequest, plan: Plan, forwardId: ForwardAttempt, caller: Caller): Promise<WriteOutcome> {
     const { id, isRetry } = forwardId;
     const host = this.#host;
     const callers = [caller];
@@ -122,7 +129,7 @@ export class IdempotentWrites {
       if (isFinal && reply.type !== "not-leader") host.recent.given(id, shortened(reply, work), fate === "ended");
       resolve([reply, fate]);
     };
-    new StatementTask(host, write, callersTogether, ended).run();
+    new StatementTask(host, write, callersTogether, ended).run(plan);
     return end;
   }
 

@@ -5,9 +5,8 @@
  */
 import { isJsonObject, parseJson, type TableRules } from "../../base/mod.ts";
 import { ownCaller } from "../../service/mod.ts";
-import { joinBatch, splitBatch } from "../../sql/request/mod.ts";
-import type { PartOptions } from "../../sql/results/mod.ts";
-import { withLocal, withTarget } from "../../sql/results/mod.ts";
+import { joinBatch, plainWrite, splitBatch } from "../../sql/request/mod.ts";
+import { type PartOptions, withLocal, withTarget } from "../../sql/results/mod.ts";
 import type { LocalOperations, SqlRequest } from "../local/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -92,7 +91,7 @@ export async function withSenders<Work extends SqlRequest>(
     if (typeof sender === "string") return { refusal: sender };
     const { authorization, tableRules } = sender;
     if (tableRules !== undefined) return { tableRules, keepsCounters: isSameSender(sender, senders[at - 1]) };
-    const followed = await standalonePragmas.follow(work, { ...ownCaller, authorization });
+    const followed = await standalonePragmas.follow(work, { ...ownCaller, authorization }, plainWrite);
     if ("type" in followed) return {};
     return { earlierForeignKeys: followed.requestOptions.options.local.earlierForeignKeys };
   };

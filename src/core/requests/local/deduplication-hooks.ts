@@ -4,7 +4,7 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { LoggedReply } from "../../storage/log/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import type { SqlRequest } from "./request-routing.ts";
+import type { SqlRequest } from "./sql-request.ts";
 
 /** An idempotent write and its cached reply. */
 export interface RecentWrite {

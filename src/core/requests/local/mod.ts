@@ -26,38 +26,25 @@ export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations, type LocalParts } from "./local-operations.ts";
 export type { LockRequest } from "./lock-request.ts";
 export { type LongWriteSizes, LongWrites } from "./long-writes.ts";
+export { mayArriveAgain, mayCommit, type Plan, planOf } from "./plan.ts";
 export {
   canceled,
   type Fate,
   type LocalReply,
   type NotLeader,
   notKept,
-  refusalReply,
-  type UnknownOutcome,
-  unsoundReply,
-} from "./refusal-reply.ts";
-export { awaitGate, gateRefusal, leadsIn, noteRerun, type RequestContext, type WorkOrigin } from "./request-context.ts";
-export type { SqlRequest, StatementWork } from "./request-routing.ts";
-export {
-  forSession,
-  hasKey,
-  impatient,
-  isPlainRead,
-  isRetryable,
-  isTransactional,
-  localSql,
-  mayArriveAgain,
-  mayCommit,
-  mayMove,
-  movable,
-  needsSession,
   refusalMsMax,
   refusalMsOf,
+  refusalReply,
   rerunOf,
-  summaryOfWork,
+  type UnknownOutcome,
+  unsoundReply,
   withoutLeader,
-} from "./request-routing.ts";
+} from "./refusal-reply.ts";
+export { awaitGate, gateRefusal, leadsIn, noteRerun, type RequestContext, type WorkOrigin } from "./request-context.ts";
 export type { SessionRunner } from "./session-runner.ts";
+export type { SqlRequest, StatementWork } from "./sql-request.ts";
+export { forSession, hasKey, impatient, localSql, movable } from "./sql-request.ts";
 export type { ForeignKeySetting } from "./standalone-pragmas.ts";
 export { StatementTask } from "./statement-task.ts";
 export { Task } from "./task.ts";

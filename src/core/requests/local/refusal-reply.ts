@@ -1,13 +1,13 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
-import type { ReasonCode } from "../../peers/wire/mod.ts";
-import { reasonTexts } from "../../peers/wire/mod.ts";
+import { type ReasonCode, reasonTexts } from "../../peers/wire/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import {
   type ErrorReply,
   errorReply,
   type Failure,
   plainFailure,
+  type Rerun,
   refusal,
   type TextReply,
   textReply,
@@ -67,3 +67,22 @@ export const notKept: Failure = {
   message: "the request was carried out, but its answer is too long to be repeated",
   code: "ANSWER_TOO_LONG",
 };
+
+/** The leader refuses a forwarded write that hasn't started at its timeout. The follower waits up to this much longer for that refusal. */
+export const refusalMsMax = 500;
+
+/** Returns the time that a refusal gets to reach a follower, for a request with this timeout. */
+export const refusalMsOf = (timeoutMs: number): number => Math.min(refusalMsMax, timeoutMs / 4);
+
+/** Returns the rerun that a stream's request needs if it was rolled back because it left a transaction open, or else null. */
+export const rerunOf = (reply: LocalReply): Rerun<"session"> | null =>
+  reply.type === "json" ? (reply.failure?.rerun ?? null) : null;
+
+/** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
+export const keyInSession = refusal(
+  "IDEMPOTENCY_UNSUPPORTED",
+  "an idempotency key can't be used with a write that leaves a transaction open or creates temporary objects: leave the key out",
+);
+
+export const withoutLeader = (reply: LocalReply): Reply =>
+  reply.type === "not-leader" ? { type: "no-leader" } : reply;

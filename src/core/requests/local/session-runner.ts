@@ -2,7 +2,7 @@ import type { Caller } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
 import type { TrackedActivity } from "./activity.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import type { StatementWork } from "./request-routing.ts";
+import type { StatementWork } from "./sql-request.ts";
 
 /** What this module needs of `requests/transactions`, which is built on top of it. */
 export interface SessionRunner {

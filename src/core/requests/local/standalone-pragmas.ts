@@ -2,14 +2,17 @@ import { readBasicHeader } from "../../auth/mod.ts";
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller, Refusal } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
-import type { LocalOptions } from "../../sql/results/mod.ts";
-import { type DatabaseChoice, type EarlierForeignKeys, unavailable, withLocal } from "../../sql/results/mod.ts";
+import {
+  type DatabaseChoice,
+  type EarlierForeignKeys,
+  type LocalOptions,
+  unavailable,
+  withLocal,
+} from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { ForeignKeysOff } from "../../storage/log/mod.ts";
-import { sizeOf } from "../../storage/work/mod.ts";
 import type { RequestContext } from "./request-context.ts";
-import type { SqlRequest } from "./request-routing.ts";
-import { summaryOfWork } from "./request-routing.ts";
+import type { SqlRequest } from "./sql-request.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
 
@@ -22,8 +25,6 @@ const [databasesMax, sharedMax] = [1_024, 8];
 /** Maximum number of senders tracked per database. The oldest is evicted first. */
 const sendersMax = 8;
 const doubtersMax = 256;
-/** Longer forwarded requests contain more than a PRAGMA, so they are not worth parsing again. */
-const forwardedBytesMax = 4_096;
 
 /** A database in which foreign keys have been turned off. */
 interface Migration {
@@ -78,13 +79,6 @@ const changesSetting = (work: SqlRequest, { isOnlyPragmas }: RequestSummary): bo
   followsSetting(work) &&
   !work.kind.isHrana &&
   work.requestOptions.options.target.tableRules === undefined;
-
-/**
- * Whether a follower must forward a request that it could answer, because only the leader keeps a standalone `PRAGMA foreign_keys`.
- * A libSQL client that reads the local copy stays with it, so that it can connect while its node is offline.
- */
-export const concernsLeader = ({ kind, requestOptions }: SqlRequest, summary: RequestSummary): boolean =>
-  summary.loneForeignKeys !== null && !kind.isReadOnly && (!kind.isHrana || requestOptions.level === "linearizable");
 
 /** Returns the FNV-1a hash of a name, which is short enough for the cluster's settings. */
 function shortHash(name = ""): string {
@@ -166,11 +160,11 @@ export class StandalonePragmas {
     }
   }
 
-  /** Adds the options that earlier PRAGMAs and the cluster's `-fk` give a request. `known` is absent for forwarded requests. */
-  follow(work: SqlRequest, caller: Caller, known?: RequestSummary): Followed {
+  /** Adds the options that earlier PRAGMAs and the cluster's `-fk` give a request. */
+  follow(work: SqlRequest, caller: Caller, summary: RequestSummary): Followed {
     const settling = followsSetting(work) ? this.#foreignKeys().settling : null;
-    if (settling === null) return this.#track(this.withSetting(work), caller, known);
-    return settling.then(() => this.#track(this.withSetting(work), caller, known));
+    if (settling === null) return this.#track(this.withSetting(work), caller, summary);
+    return settling.then(() => this.#track(this.withSetting(work), caller, summary));
   }
 
   /** The part of `follow` that a read needs. */
@@ -180,7 +174,7 @@ export class StandalonePragmas {
     return hasForeignKeys === undefined ? work : withOptions(work, { hasForeignKeys });
   }
 
-  #track(work: SqlRequest, caller: Caller, known?: RequestSummary): Followed {
+  #track(work: SqlRequest, caller: Caller, summary: RequestSummary): Followed {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || (work.kind.type === "statements" && work.kind.isReadOnly)) return work;
     // A token with table rules can't drop a table, and must not disturb the migration of a user who can.
@@ -189,9 +183,8 @@ export class StandalonePragmas {
     const { database } = work.requestOptions.options.target;
     const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(shortHash(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
-    const summary = known ?? (pending !== null || sizeOf(work.body) <= forwardedBytesMax ? summaryOfWork(work) : null);
-    const sender = pending !== null || summary?.loneForeignKeys === "off" ? senderOf(caller) : "";
-    if (summary !== null && summary.loneForeignKeys !== null) {
+    const sender = pending !== null || summary.loneForeignKeys === "off" ? senderOf(caller) : "";
+    if (summary.loneForeignKeys !== null) {
       const isOn = summary.loneForeignKeys === "on";
       if (!isOn) this.#turnOff(shortHash(database), sender, pending);
       else if (pending !== null && mayEnd(pending, sender)) this.#turnOn(sender, pending);
@@ -199,7 +192,7 @@ export class StandalonePragmas {
       return this.#share().then(() => this.#keep(work, summary));
     }
     const earlierForeignKeys = this.#earlierForeignKeys(sender, pending);
-    if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierForeignKeys);
+    if (pending !== null) this.#advance(pending, sender, summary, earlierForeignKeys);
     return earlierForeignKeys === null ? work : withOptions(work, { earlierForeignKeys });
   }
 

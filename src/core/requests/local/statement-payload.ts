@@ -1,12 +1,10 @@
 import { assert, freeBytes, garbage, hugeBodyBytes, isBytes } from "../../base/mod.ts";
-import type { BodyFormat } from "../../sql/kinds/mod.ts";
-import { hasType } from "../../sql/kinds/mod.ts";
+import { type BodyFormat, hasType } from "../../sql/kinds/mod.ts";
 import { bodyHead } from "../../sql/request/mod.ts";
-import type { Urgency } from "../../storage/work/mod.ts";
-import { longBodyBytes, type WorkRequest } from "../../storage/work/mod.ts";
-import type { LocalReply } from "./refusal-reply.ts";
+import { longBodyBytes, type Urgency, type WorkRequest } from "../../storage/work/mod.ts";
+import { type LocalReply, rerunOf } from "./refusal-reply.ts";
 import type { WorkOrigin } from "./request-context.ts";
-import { rerunOf, type SqlRequest, type ValuesWork } from "./request-routing.ts";
+import type { SqlRequest, ValuesWork } from "./sql-request.ts";
 import type { Task } from "./task.ts";
 
 export type TaskCall = (SqlRequest | ValuesWork) & WorkOrigin;

@@ -28,9 +28,8 @@ import {
   unpackResults,
 } from "../../storage/work/mod.ts";
 import type { LockRequest } from "./lock-request.ts";
-import type { Fate, LocalReply } from "./refusal-reply.ts";
+import { type Fate, type LocalReply, refusalMsMax } from "./refusal-reply.ts";
 import { gateRefusal, leadsIn, type RequestContext } from "./request-context.ts";
-import { refusalMsMax } from "./request-routing.ts";
 import type { TaskCall } from "./statement-payload.ts";
 import type { Task } from "./task.ts";
 

@@ -2,7 +2,7 @@ import { type Authorizer, type Decision, type FindUser, mayBeRevoked, type Reque
 import { isUnchecked } from "../../base/mod.ts";
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { isPlainRead, summaryOfWork } from "../../requests/local/mod.ts";
+import { planOf } from "../../requests/local/mod.ts";
 import type { Caller, Reply, RequestOptions, Service, ServiceCall } from "../../service/mod.ts";
 import { hasSql } from "../../sql/kinds/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
@@ -45,8 +45,7 @@ export function remoteService(
   const own: Pick<Service, "submit"> & typeof local = {
     ...local,
     submit(call, caller) {
-      if (!hasSql(call) || call.kind.isWrite || !isPlainRead(call, summaryOfWork(call)))
-        return submitOnMain(call, caller);
+      if (!hasSql(call) || call.kind.isWrite || planOf(call).place !== "inline") return submitOnMain(call, caller);
       const answer = new Deferred<Reply | Promise<Reply>>();
       reads.add(call, (reply) => answer.resolve(reply ?? submitOnMain(call, caller)));
       return answer.result() as Reply | Promise<Reply>;

@@ -1,14 +1,7 @@
 /** Tests the routing of requests through a whole node in this process. */
 import { expect, onTestFinished, test } from "vitest";
-import {
-  forSession,
-  isRetryable,
-  mayArriveAgain,
-  summaryOfWork,
-} from "../../../../src/core/requests/local/request-routing.ts";
 import { close, execute, StreamClient, script } from "../../../support/stream-client.ts";
 import { open } from "../../../support/this-runtime.ts";
-import { workOf } from "../../../unit/requests/transactions/leader-double.ts";
 
 async function start() {
   const db = await open({ memory: true });
@@ -76,19 +69,6 @@ test("a libSQL pipeline keeps its transaction or temp table even if the SQL for 
   expect(await values()).toEqual([70_000, 70_000, 70_000, 3]);
 });
 
-test("a request that writes before its BEGIN is never retried, unless its follower leaves that open", () => {
-  const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
-  const own = { ...workOf(""), body };
-  const summary = summaryOfWork(own);
-  expect([isRetryable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
-  // A follower may retry a forwarded request, unless it declares that it doesn't.
-  const forwarded = { ...own, isForwarded: true };
-  expect([mayArriveAgain(forwarded, summary), mayArriveAgain(forSession(forwarded), summary)]).toEqual([true, false]);
-  const begin = workOf("BEGIN");
-  const works = [begin, forSession(begin), workOf(`BEGIN ${" ".repeat(70_000)}`)];
-  expect(works.map((work) => isRetryable(work, summaryOfWork(work)))).toEqual([true, false, false]);
-});
-
 test("a pipeline with an idempotency key may run PRAGMA optimize before its BEGIN, but not a write", async () => {
   const { db } = await start();
   const sendWithKey = (...requests: object[]) => {
@@ -98,10 +78,4 @@ test("a pipeline with an idempotency key may run PRAGMA optimize before its BEGI
   const [optimize, begin] = [execute("PRAGMA optimize"), execute("BEGIN")];
   expect(await sendWithKey(optimize, begin)).toEqual([]);
   await expect(sendWithKey(optimize, execute("DELETE FROM t"), begin)).rejects.toThrow("IDEMPOTENCY_UNSUPPORTED");
-});
-
-test("a pipeline without a key is not retried after PRAGMA optimize, so that it may commit the statistics", () => {
-  const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("PRAGMA optimize"), execute("BEGIN")] }));
-  const work = { ...workOf(""), body };
-  expect(isRetryable(work, summaryOfWork(work))).toBe(false);
 });

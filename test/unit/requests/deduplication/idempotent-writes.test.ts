@@ -6,11 +6,10 @@ import {
   type IdempotentResult,
   IdempotentWrites,
 } from "../../../../src/core/requests/deduplication/idempotent-writes.ts";
-import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
+import type { StatementWork } from "../../../../src/core/requests/local/sql-request.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
-import type { GivenOptions } from "../../../../src/core/sql/results/mod.ts";
-import { optionsOf } from "../../../../src/core/sql/results/mod.ts";
+import { type GivenOptions, optionsOf } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 import { HostDouble } from "../local/host-double.ts";
 

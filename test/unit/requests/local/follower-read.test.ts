@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex } from "../../../../src/core/base/mod.ts";
+import { planOf } from "../../../../src/core/requests/local/mod.ts";
 import type { Reply } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
@@ -28,7 +29,8 @@ function begin(mayUseLeader = false) {
   } as const;
   const body = new TextEncoder().encode(`["SELECT 1"]`);
   let found: (index: LogIndex | Reply) => void = () => {};
-  const reply = local.followerRead({ kind: kinds.query.json, body, requestOptions }, 1_000, caller, (signal) => {
+  const work = { kind: kinds.query.json, body, requestOptions };
+  const reply = local.followerRead(work, planOf(work), 1_000, caller, (signal) => {
     return new Promise((resolve) => {
       found = resolve;
       signal.addEventListener("abort", () => resolve({ type: "no-leader" }));

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { planOf } from "../../../../src/core/requests/local/mod.ts";
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { internalOptions, ownCaller } from "../../../../src/core/service/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
@@ -8,8 +9,9 @@ import { HostDouble } from "./host-double.ts";
 function startWrite(host: HostDouble): StatementTask {
   const body = new TextEncoder().encode(`["DELETE FROM t"]`);
   const requestOptions = internalOptions("weak", optionsOf({ database: "a" }));
-  const task = new StatementTask(host, { kind: kinds.execute.json, body, requestOptions }, ownCaller, () => {});
-  task.run();
+  const work = { kind: kinds.execute.json, body, requestOptions };
+  const task = new StatementTask(host, work, ownCaller, () => {});
+  task.run(planOf(work));
   return task;
 }
 

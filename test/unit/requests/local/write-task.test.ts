@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { planOf } from "../../../../src/core/requests/local/mod.ts";
 import type { Fate } from "../../../../src/core/requests/local/refusal-reply.ts";
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { internalOptions, ownCaller } from "../../../../src/core/service/mod.ts";
@@ -32,7 +33,7 @@ test.each([
     begin: () => beginCancelToken(host.cancelTokens.flags, task.cancelToken),
     restart: () => task.rerun(rerun("slow_in_group")),
   };
-  task.run();
+  task.run(planOf(work));
   for (const step of steps) actions[step]();
   const state = task.describe()?.state;
   task.checkTime(startByMs);

@@ -1,6 +1,6 @@
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
-import { type StatementWork, summaryOfWork } from "../../../../src/core/requests/local/mod.ts";
+import { planOf, type StatementWork } from "../../../../src/core/requests/local/mod.ts";
 import type { IndexOutcome } from "../../../../src/core/requests/local/task-outcomes.ts";
 import { Transactions } from "../../../../src/core/requests/transactions/mod.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
@@ -119,7 +119,7 @@ export class Leader {
   }
 
   run(work: StatementWork, connection: Caller = caller): ReturnType<Transactions["run"]> {
-    return this.transactions.run(work, summaryOfWork(work), connection);
+    return this.transactions.run(work, planOf(work).summary, connection);
   }
 
   async send(sql: string, baton: string | null = null, connection: Caller = caller): Promise<string> {
