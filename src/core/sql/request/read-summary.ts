@@ -31,13 +31,16 @@ const commonVerbs: readonly { readonly verb: string; readonly words: StatementWo
   { verb: "delete", words: { type: "write" } },
 ];
 
+/** The scan of rqlite's JSON ends at the first write, so all bodies that begin with INSERT, UPDATE or DELETE share this summary. */
+const changeSummary: RequestSummary = { ...plainWrite, commits: "implicitly", isRepeatable: false };
+
 /** Summarizes a body for routing. Does not validate the JSON; the thread that runs the body does that. */
 export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): RequestSummary {
   const isPartial = body.length >= readBytesMax;
   const head = isPartial ? body.subarray(0, readBytesMax) : body;
   switch (format) {
     case "json":
-      return walkStatements(head).takeClosed(isPartial);
+      return !isPartial && beginsWithChange(body) ? changeSummary : walkStatements(head).takeClosed(isPartial);
     case "text": {
       const summary = new SummaryBuilder();
       const first = readStatement(head);
@@ -67,6 +70,13 @@ export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
       return summary.take(true);
     }
   }
+}
+
+function beginsWithChange(json: Uint8Array): boolean {
+  if (json[0] !== openList) return false;
+  const first = nextToken(json, 0);
+  const start = json[first] === openList ? nextToken(json, first) : first;
+  return json[start] === quote && commonWordsAt(json, start)?.type === "write";
 }
 
 /** Collects the statements in rqlite's JSON up to the first write. Each is a string, or an array that starts with one. */
@@ -202,11 +212,14 @@ function textAt(json: Uint8Array, start: number, end: number): Uint8Array {
 }
 
 /** Classifies the statement between the two quotes. Most start with their verb, and then need not be unescaped. */
-function wordsAt(json: Uint8Array, start: number, end: number): StatementWords {
+const wordsAt = (json: Uint8Array, start: number, end: number): StatementWords =>
+  commonWordsAt(json, start) ?? readStatement(textAt(json, start, end));
+
+function commonWordsAt(json: Uint8Array, start: number): StatementWords | null {
   const afterVerb = json[start + 1 + verbLength];
   if (afterVerb === space || afterVerb === backslash)
     for (const { verb, words } of commonVerbs) if (hasLetters(json, start + 1, verb)) return words;
-  return readStatement(textAt(json, start, end));
+  return null;
 }
 
 /** Returns whether the letters of a lowercase word begin at `from`, in either case. */

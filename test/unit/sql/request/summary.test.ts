@@ -151,3 +151,12 @@ test("the pre-scan of a request body that is truncated at any offset doesn't thr
     }),
   );
 });
+
+test.each(['["INSERT INTO t VALUES(1)","BEGIN"]', '[ [ "update t SET x = ?", 1 ] ]', '[["DELETE\\nFROM t"]]'])(
+  "%s shares the summary that a full scan finds",
+  (body) => {
+    const summary = summaryOf("json", encoder.encode(body));
+    expect(summary).toBe(summaryOf("json", encoder.encode('["DELETE FROM u"]')));
+    expect(summary).toEqual(summaryOf("json", encoder.encode(` ${body}`)));
+  },
+);
