@@ -1,8 +1,7 @@
 import { andThen, done, failed, isUnchecked, type Outcome, protocolTexts, uncheckedTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { HranaFormat } from "../../sql/kinds/mod.ts";
-import { kinds } from "../../sql/kinds/mod.ts";
+import { type HranaFormat, kinds } from "../../sql/kinds/mod.ts";
 import {
   codeOfStatus,
   type Failure,

@@ -17,8 +17,7 @@ import {
   refusalOf,
   type StatementCall,
 } from "../../service/mod.ts";
-import type { ClientSqlKind, StatementEndpoint } from "../../sql/kinds/mod.ts";
-import { kinds } from "../../sql/kinds/mod.ts";
+import { type ClientSqlKind, kinds, type StatementEndpoint } from "../../sql/kinds/mod.ts";
 import { type Failure, type IdempotencyKey, optionsOf, unavailable, withKey } from "../../sql/results/mod.ts";
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";

@@ -3,12 +3,12 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { ActivityState, Caller, EndOutcome, EndRemotely } from "../../service/mod.ts";
 import { encodeErrors, type KnownSchema, notBegun, splitBatch } from "../../sql/request/mod.ts";
-import type { LocalOptions } from "../../sql/results/mod.ts";
 import {
   errorReply,
   type Failure,
   type JsonReply,
   kindOf,
+  type LocalOptions,
   plainFailure,
   type StatementOptions,
 } from "../../sql/results/mod.ts";

@@ -3,8 +3,7 @@
  * of the next one. The drivers for Python and Rust replace their baton only after a success, so an error would leave their connection unusable.
  */
 
-import type { SqlKind } from "../kinds/mod.ts";
-import { isStreamFormat } from "../kinds/mod.ts";
+import { isStreamFormat, type SqlKind } from "../kinds/mod.ts";
 import { encodeBaton, type HranaRequest, newStream, parseHrana, settingsIn, textOf } from "../request/mod.ts";
 import { emptyResult, type JsonReply } from "../results/mod.ts";
 import { readTransactionVerb, type TransactionVerb, WordReader } from "../words/mod.ts";

@@ -1,14 +1,17 @@
 import { done, failed, joinBytes, type Outcome } from "../../base/mod.ts";
 import { foreignKeysRefusal } from "../access/mod.ts";
-import type {
-  HranaBody,
-  HranaCondition,
-  HranaRequest,
-  HranaStatement,
-  HranaStep,
-  ParsedStatement,
+import {
+  bindHrana,
+  encodeBaton,
+  type HranaBody,
+  type HranaCondition,
+  type HranaRequest,
+  type HranaStatement,
+  type HranaStep,
+  modeOf,
+  type ParsedStatement,
+  stateOf,
 } from "../request/mod.ts";
-import { bindHrana, encodeBaton, modeOf, stateOf } from "../request/mod.ts";
 import {
   entryBytes,
   type Failure,

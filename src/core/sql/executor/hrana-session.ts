@@ -1,6 +1,5 @@
 import { assert, decodeContinuation, present } from "../../base/mod.ts";
-import type { SqlKind } from "../kinds/mod.ts";
-import { isStreamFormat } from "../kinds/mod.ts";
+import { isStreamFormat, type SqlKind } from "../kinds/mod.ts";
 import {
   disallowedPragma,
   type HranaBody,
@@ -11,8 +10,7 @@ import {
   parseHrana,
   stateOf,
 } from "../request/mod.ts";
-import type { JsonReply, RunLimit, StatementOptions } from "../results/mod.ts";
-import { type Failure, failedReply } from "../results/mod.ts";
+import { type Failure, failedReply, type JsonReply, type RunLimit, type StatementOptions } from "../results/mod.ts";
 import { streamCounters } from "../sqlite/mod.ts";
 import { readTransactionVerb } from "../words/mod.ts";
 import { countersOf, hasStrictNames } from "./client-rules.ts";

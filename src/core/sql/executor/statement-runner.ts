@@ -1,8 +1,7 @@
 import { assert, type RequestId } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, beginsAsDump, DumpLoad, keepLeases, leasesIn, MigrationHistory } from "../dump/mod.ts";
-import type { RequestKind, SqlKind } from "../kinds/mod.ts";
-import { kinds } from "../kinds/mod.ts";
+import { kinds, type RequestKind, type SqlKind } from "../kinds/mod.ts";
 import { foreignKeysFor, type ParsedBody } from "../request/mod.ts";
 import {
   changedError,

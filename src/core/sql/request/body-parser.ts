@@ -8,8 +8,14 @@ import { parseHrana } from "./hrana-parser.ts";
 import { closeList, NotJson, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
 import { readParameters } from "./parameter-reader.ts";
-import type { BatchPart } from "./parsed-body.ts";
-import { type Parameter, type ParsedBody, type ParsedStatement, type Statements, upToNul } from "./parsed-body.ts";
+import {
+  type BatchPart,
+  type Parameter,
+  type ParsedBody,
+  type ParsedStatement,
+  type Statements,
+  upToNul,
+} from "./parsed-body.ts";
 
 /** Returns the error for the first parameter name that doesn't start with a letter, or null. */
 function nameError(parameters: readonly Parameter[]): string | null {

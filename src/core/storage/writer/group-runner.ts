@@ -1,7 +1,6 @@
 import { assert, freeBytes, isBytes, present, type Term } from "../../base/mod.ts";
 import { hasSql, hasType } from "../../sql/kinds/mod.ts";
-import type { ParsedBody } from "../../sql/request/mod.ts";
-import { encodeErrors, notBegun, parseBatch, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { encodeErrors, notBegun, type ParsedBody, parseBatch, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { type GroupRunResult, hranaSqlError, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, UnusableConnection } from "../../sql/sqlite/mod.ts";
 import type { Storage, TransactionChanges } from "../files/mod.ts";

@@ -1,9 +1,8 @@
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
-import type { BodyFormat, StatementEndpoint } from "../../../../src/core/sql/kinds/mod.ts";
-import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
+import { type BodyFormat, kinds, type StatementEndpoint } from "../../../../src/core/sql/kinds/mod.ts";
 import { type ParsedBody, parseBody } from "../../../../src/core/sql/request/mod.ts";
-import type { GivenOptions } from "../../../../src/core/sql/results/mod.ts";
 import {
+  type GivenOptions,
   type GroupRunResult,
   optionsOf,
   type ReadRun,

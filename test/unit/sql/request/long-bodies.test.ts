@@ -1,8 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { analyse, HranaSession, RunContext, StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
-import type { BodyFormat } from "../../../../src/core/sql/kinds/mod.ts";
-import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
+import { type BodyFormat, kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import {
   joinBatch,
   type ParsedBody,

@@ -2,8 +2,7 @@ import { createHasher, memorySizes, present, requestId, term } from "../../../..
 import type { Clock } from "../../../../src/core/ports/mod.ts";
 import { kinds } from "../../../../src/core/sql/kinds/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
-import type { GivenOptions } from "../../../../src/core/sql/results/mod.ts";
-import { optionsOf, type StopReason } from "../../../../src/core/sql/results/mod.ts";
+import { type GivenOptions, optionsOf, type StopReason } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SqlConnection, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { noReplies } from "../../../../src/core/storage/log/mod.ts";
 import {
@@ -12,10 +11,10 @@ import {
   queueCancelToken,
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
-import type { Urgency } from "../../../../src/core/storage/work/mod.ts";
 import {
   type StatementRequest,
   type UnpackedResult,
+  type Urgency,
   unpackResults,
   type WorkRequest,
 } from "../../../../src/core/storage/work/mod.ts";
