@@ -32,7 +32,7 @@ export class RowsWriter implements ResultSink {
     (statement) => new ColumnShape(statement, false),
     (shape) => shape.isCacheable,
   );
-  #options = plainOptions;
+  #options = plainOptions.output;
   #types: readonly ColumnType[] = [];
   /** The columns of an associative row in order, and their names as JSON strings. */
   #order: readonly number[] = [];
@@ -74,7 +74,7 @@ export class RowsWriter implements ResultSink {
 
   row(statement: SqlStatement): Failure | "enough" | null {
     const output = this.#output;
-    const { associative, rowsMax } = this.#options.output;
+    const { associative, rowsMax } = this.#options;
     if (++this.count > rowsMax && rowsMax > 0) return "enough";
     if (this.#csv !== null) return this.#csv.row(statement) ? null : this.#sizeError;
     const types = this.#types;
@@ -126,7 +126,7 @@ export class RowsWriter implements ResultSink {
   }
 
   #reset(): void {
-    this.#options = this.#response.options;
+    this.#options = this.#response.options.output;
     this.count = 0;
     this.#csv = null;
     this.#areTypesDeferred = false;
@@ -135,7 +135,7 @@ export class RowsWriter implements ResultSink {
   }
 
   end(): void {
-    const { associative, rowsMax } = this.#options.output;
+    const { associative, rowsMax } = this.#options;
     this.#csv?.end();
     this.#blobs.settle();
     if (this.#binaryColumns.size > 0) this.#dropTextColumns();
@@ -155,7 +155,7 @@ export class RowsWriter implements ResultSink {
   #writeHead(shape: ColumnShape, statement: SqlStatement): void {
     if (shape.head === null && statement.isRepeated && shape.isCacheable)
       shape.head = this.#writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
-    if (shape.head === null || this.#options.output.pretty) this.#writeNamesAndTypes(this.#output, shape);
+    if (shape.head === null || this.#options.pretty) this.#writeNamesAndTypes(this.#output, shape);
     else {
       this.#output.item();
       this.#output.raw(shape.head);
@@ -177,7 +177,7 @@ export class RowsWriter implements ResultSink {
 
   #writeTypes(output: JsonOutput): void {
     this.#typesOffset = output.member("types");
-    if (this.#options.output.associative) this.#writeTypesByName(output);
+    if (this.#options.associative) this.#writeTypesByName(output);
     else output.list(this.#types.keys(), (column) => this.#writeType(output, column));
   }
 
@@ -198,13 +198,13 @@ export class RowsWriter implements ResultSink {
   }
 
   #openList(): void {
-    this.#rowsOffset = this.#output.member(this.#options.output.associative ? "rows" : "values");
+    this.#rowsOffset = this.#output.member(this.#options.associative ? "rows" : "values");
     this.#output.open("[");
   }
 
   #value(statement: SqlStatement, column: number, encoding: number): Failure | null {
     const output = this.#output;
-    const { exact } = this.#options.output;
+    const { exact } = this.#options;
     switch (statement.columnType(column)) {
       case StorageClass.integer: {
         const value = statement.columnNumber(column);
@@ -241,7 +241,7 @@ export class RowsWriter implements ResultSink {
     if (encoding === Encoding.textLike) this.#blobs.note(column, "text");
     this.#blobs.beforeValue(length);
     if (this.#isTooLong(length)) return this.#start("text", memory.subarray(start, end));
-    const isTime = encoding === Encoding.time && !this.#options.output.exact;
+    const isTime = encoding === Encoding.time && !this.#options.exact;
     if (isTime && this.#time(formatTimeText(decoder.decode(memory.subarray(start, end))))) return null;
     return writeJsonString(this.#output, memory, start, end) ? null : this.#sizeError;
   }
@@ -249,7 +249,7 @@ export class RowsWriter implements ResultSink {
   /** Returns false if the BLOB is too big. */
   #blob(bytes: Uint8Array, column: number, encoding: number): boolean {
     const output = this.#output;
-    if (this.#options.output.exact) return output.exactBlob(bytes);
+    if (this.#options.exact) return output.exactBlob(bytes);
     if (encoding === Encoding.textLike) {
       if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
       this.#blobs.note(column, "binary");
@@ -259,11 +259,11 @@ export class RowsWriter implements ResultSink {
   }
 
   #binary(bytes: Uint8Array): boolean {
-    return this.#options.output.blobArray ? this.#output.byteArray(bytes) : this.#output.base64(bytes);
+    return this.#options.blobArray ? this.#output.byteArray(bytes) : this.#output.base64(bytes);
   }
 
   #isTooLong(length: number): boolean {
-    return this.#options.output.valueBytesMax > 0 && length > this.#options.output.valueBytesMax;
+    return this.#options.valueBytesMax > 0 && length > this.#options.valueBytesMax;
   }
 
   /** Writes a value that exceeds `valueBytesMax` as its beginning and its full length. */
@@ -272,8 +272,8 @@ export class RowsWriter implements ResultSink {
     output.ascii(`{"${type}":`);
     const isWritten =
       type === "text"
-        ? output.string(bytes.subarray(0, characterStart(bytes, this.#options.output.valueBytesMax)))
-        : output.base64(bytes.subarray(0, this.#options.output.valueBytesMax));
+        ? output.string(bytes.subarray(0, characterStart(bytes, this.#options.valueBytesMax)))
+        : output.base64(bytes.subarray(0, this.#options.valueBytesMax));
     output.ascii(`,"bytes":${bytes.length}}`);
     return isWritten ? null : this.#sizeError;
   }
