@@ -133,7 +133,7 @@ export class WatchedNode implements LiveReads {
     await this.beforeRun();
     if (this.failure !== null) return this.failure;
     this.runs += queries.length;
-    const request = { ...this.node.request({ sql: queries, options }), kind: kinds.watch };
+    const request = { ...this.node.request({ sql: queries }), options, kind: kinds.watch };
     this.time.working++;
     const [answer] = await this.node.read(this.#reader, [request]);
     this.time.working--;

@@ -645,7 +645,7 @@ test("the Hrana parser never throws on arbitrary JSON", async () => {
 test("a Hrana write is cancelled when its client has disconnected", () => {
   const database = open();
   database.arm("stopped");
-  expect(database.run("request", bodyOf({ requests: [execute("DELETE FROM foo")] }), plainOptions, "alone")).toEqual({
+  expect(database.run("request", bodyOf({ requests: [execute("DELETE FROM foo")] }), {}, "alone")).toEqual({
     type: "stopped",
   });
 });
