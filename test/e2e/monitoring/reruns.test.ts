@@ -31,7 +31,7 @@ test("/metrics counts reruns in every thread, by the reasons that the manual lis
     { stmt: { sql: "INSERT INTO t VALUES (1)" } },
     { stmt: { sql: "COMMIT" }, condition: { type: "ok", step: 1 } },
   ];
-  await post(url, "/v2/pipeline", { requests: [{ type: "batch", batch: { steps } }] });
+  await post(url, "/v2/pipeline", JSON.stringify({ requests: [{ type: "batch", batch: { steps } }] }));
   expect(await rerunsOf(url)).toMatchObject({ needs_session: 1 });
 
   // The main thread loads its reader after the first read, and doesn't run joins.

@@ -23,10 +23,10 @@ const main = { isAsked: false, levels: ["none", "weak"] as ReadLevel[], isStarte
 const confirmations: ((reply: { isConfirmed: boolean }) => void)[] = [];
 
 function sendView(): void {
-  const { dir, base, committed: newest } = node;
+  const { dir, base, cells, committed: newest } = node;
   const bounds = { sqlBytesMax: 1e6, resultBytesMax: 1e6 };
   const memory = new SqlMemory(1 << 29).share();
-  const data = { dir, extensions: { packs: [], files: [] }, memory, foreignKeys: false, bounds, slowMs: 1e9 };
+  const data = { dir, cells, extensions: { packs: [], files: [] }, memory, foreignKeys: false, bounds, slowMs: 1e9 };
   const start = main.isStarted ? null : { data, base };
   const frames = node.frames.filter(({ index }) => index > main.newest);
   expect(main.isAsked).toBe(true);
