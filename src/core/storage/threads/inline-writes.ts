@@ -63,8 +63,8 @@ const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spa
 
 /**
  * Runs short write groups, and appends small entries from the leader, on the main thread while it holds the `WriteLease`. This saves
- * two thread wake-ups, which are half of a lone writer's CPU time, and a quarter or more of a read replica's. Any other message to the
- * engine thread ends the lease.
+ * two thread wake-ups. Without it, a lone writer takes 1.7 times the CPU time, and a read replica up to 1.5 times. Any other message
+ * to the engine thread ends the lease.
  *
  *     none -> requested -> held -> none, or broken after an I/O error or a failed assertion
  *     requested -> none, if the request is refused or overtaken by another message
