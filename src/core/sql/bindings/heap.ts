@@ -74,6 +74,12 @@ export class Heap {
     return this.#bytes;
   }
 
+  /** All of WASM memory as 32-bit words, which is valid as long as `bytes`. */
+  get words(): Int32Array {
+    if (this.#words.length === 0) this.#refresh();
+    return this.#words;
+  }
+
   /** All of WASM memory as doubles, which is valid as long as `bytes`. */
   get doubles(): Float64Array {
     if (this.#doubles.length === 0) this.#refresh();

@@ -42,6 +42,21 @@ export {
   wasmFunction,
 } from "./heap.ts";
 export { PageFile, ReaderFile, ScanFile, WriterFile } from "./page-file.ts";
+export {
+  blobFlag,
+  ConnectionField,
+  counterAt,
+  flagsOf,
+  integerFlag,
+  integerOf,
+  isAutocommit,
+  lengthOf,
+  nullFlag,
+  realFlag,
+  startOf,
+  textFlag,
+  valueAt,
+} from "./private-fields.ts";
 export { nestedCacheBytes, ScanCaches } from "./scan-cache.ts";
 export type { GrowthCheck, SharedMemory } from "./shared-memory.ts";
 export type { PageStore, ScratchDisk, SnapshotStore, Tenant, TransactionStore, WritablePageStore } from "./stores.ts";

@@ -5,15 +5,13 @@
  * "No row yet" is a placeholder in SQLite's own field for the ID. So it is overwritten exactly when SQLite records a row, also one with
  * the ID 0, and it comes back after a trigger. Only this file sees the placeholders.
  */
-import type { Heap } from "../bindings/mod.ts";
+import { ConnectionField, type Heap } from "../bindings/mod.ts";
 import { eachToken, wordOf } from "../words/mod.ts";
 import type { ChangeCounters } from "./api.ts";
 import type { Definition } from "./sql-functions.ts";
 
 /** Arbitrary safe integers, which no real row is likely to have as its ID. */
 const placeholders = { statements: -0x1d_3c5a_96e1_7b42, writes: -0x1d_3c5a_96e1_7b43 } as const;
-/** The offset of `lastRowid` in the private structure `sqlite3`. Reading it saves the bigint that SQLite's function would return. */
-const fieldOffset = 40;
 
 const noRow =
   "last_insert_rowid() has no row to return, because this request or transaction has not inserted one: " +
@@ -45,7 +43,7 @@ export class LastRowId {
   }
 
   get #field(): number {
-    return this.#heap.int64(this.#database + fieldOffset);
+    return this.#heap.int64(this.#database + ConnectionField.lastRowId);
   }
 
   /** A bigint only if it is no safe integer. */

@@ -9,8 +9,7 @@ const checkedSha256 = "179b9ead9276152427a51ff88a9e670fb35a13ff432713f9fdf0a4788
 
 /** What each file below `src/core` assumes beyond SQLite's documented interfaces. */
 const assumptions = {
-  "sql/sqlite/connection.ts": "writes `nChange` and `nTotalChange` in `sqlite3`",
-  "sql/sqlite/last-row-id.ts": "reads `lastRowid` in `sqlite3`",
+  "sql/bindings/private-fields.ts": "knows fields of `sqlite3`, `Vdbe` and `Mem`",
   "sql/sqlite/status-counters.ts": "reads the two counters of deferred constraints",
   "sql/sqlite/like-function.ts": "writes the hash of functions, `HashElem` and the flags of `FuncDef`",
   "sql/sqlite/parsed-schema.ts": "writes `sqlite3`, `Db` and `Schema`",
