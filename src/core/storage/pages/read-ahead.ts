@@ -51,6 +51,19 @@ export class ReadAhead {
 
   /** Returns a page for which the log has no version. It is valid until the next call. Throws FileError. */
   view(file: VerifiedFile, pageSize: number, pgno: number): Uint8Array {
+    if (this.#singlePage.length !== pageSize) this.#singlePage = new Uint8Array(pageSize);
+    return this.#page(file, pgno, this.#singlePage);
+  }
+
+  /** Like `view`. Outside of a scan, the system call writes straight to `into`, which saves a copy. */
+  read(file: VerifiedFile, pgno: number, into: Uint8Array): void {
+    const page = this.#page(file, pgno, into);
+    if (page !== into) into.set(page);
+  }
+
+  /** Returns a page of the window, or else reads it into `buffer`. */
+  #page(file: VerifiedFile, pgno: number, buffer: Uint8Array): Uint8Array {
+    const pageSize = buffer.length;
     if (file !== this.#file) this.clear();
     if (this.#drops !== this.#versions.drops) this.clear();
     this.#file = file;
@@ -59,7 +72,7 @@ export class ReadAhead {
     this.#lastPgno = pgno;
     if (!this.isScanning && this.#isSequential(pgno)) this.#fill(file, pageSize, pgno);
     const buffered = this.isScanning ? this.#views[pgno - this.#firstPgno] : undefined;
-    const page = buffered ?? this.#readSingle(file, pageSize, pgno);
+    const page = buffered ?? readSingle(file, pgno, buffer);
     file.verify(pgno, page);
     return page;
   }
@@ -68,13 +81,6 @@ export class ReadAhead {
   #isSequential(pgno: number): boolean {
     const followsWindow = this.#count > 0 && pgno === this.#firstPgno + this.#count;
     return followsWindow || this.#consecutivePages >= this.#consecutivePagesMin;
-  }
-
-  #readSingle(file: VerifiedFile, pageSize: number, pgno: number): Uint8Array {
-    if (this.#singlePage.length !== pageSize) this.#singlePage = new Uint8Array(pageSize);
-    const readBytes = file.readAt(this.#singlePage, (pgno - 1) * pageSize);
-    // What a shortened file lacks then fails its checksum, like any other damage.
-    return readBytes < pageSize ? this.#singlePage.fill(0, readBytes) : this.#singlePage;
   }
 
   #fill(file: VerifiedFile, pageSize: number, pgno: number): void {
@@ -91,4 +97,10 @@ export class ReadAhead {
     this.#window = bytes;
     this.#views = Array.from({ length: windowPages }, (_, nth) => bytes.subarray(nth * pageSize, (nth + 1) * pageSize));
   }
+}
+
+function readSingle(file: VerifiedFile, pgno: number, into: Uint8Array): Uint8Array {
+  const readBytes = file.readAt(into, (pgno - 1) * into.length);
+  // What a shortened file lacks then fails its checksum, like any other damage.
+  return readBytes < into.length ? into.fill(0, readBytes) : into;
 }
