@@ -1,7 +1,7 @@
 /** The rules that apply to every HTTP request, whether Hono or the fast path serves it. A new rule belongs here. */
 
 import { type Decision, isAboutData } from "../../auth/mod.ts";
-import { andThen, done, failed, type LogFields, type Outcome } from "../../base/mod.ts";
+import { done, failed, isPromise, type LogFields, type Outcome } from "../../base/mod.ts";
 import type { ConnectionInfo, HttpRequest, HttpResponse } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
 import {
@@ -111,9 +111,10 @@ export class Exchange {
     const { counter, permissions, isOpen } = this.#endpoint.rules;
     if (counter !== undefined) config.metrics.http[counter]++;
     if (permissions === null || isOpen?.(this.#request, this.#target)) return this.#accept(query.value);
-    return andThen(authorize(this.#caller, permissions, config, query.value), (decision) =>
-      this.#apply(decision, query.value),
-    );
+    const decision = authorize(this.#caller, permissions, config, query.value);
+    return isPromise(decision)
+      ? decision.then((given) => this.#apply(given, query.value))
+      : this.#apply(decision, query.value);
   }
 
   /** Returns the request from which an admitted route must read the body. */

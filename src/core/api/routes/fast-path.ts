@@ -1,7 +1,7 @@
-import { andThen, isPromise } from "../../base/mod.ts";
-import type { HttpApp, HttpResponse } from "../../ports/mod.ts";
+import { isPromise } from "../../base/mod.ts";
+import type { HttpApp, HttpRequest, HttpResponse } from "../../ports/mod.ts";
 import { type Api, type ApiResponse, internalError, strayDatabaseWord } from "../http/mod.ts";
-import { type Endpoint, Exchange, endpointOf } from "./exchange.ts";
+import { type Admission, type Endpoint, Exchange, endpointOf } from "./exchange.ts";
 import type { FastPathRoute, RouteTable } from "./route.ts";
 
 interface FastEndpoint extends Endpoint<FastPathRoute> {
@@ -27,29 +27,40 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
     // The meaning of such a request depends on whether the cluster has named databases, so the main thread decides.
     if (strayDatabaseWord(target.parameters.value) !== null) return null;
     const exchange = new Exchange(api, endpoint, request, api.namespaces.targetOf(request, target), connection, true);
-
-    const finish = (response: ApiResponse): HttpResponse => {
-      const { status, headers, body, hasFailed = false } = exchange.lateRefusal ?? response;
-      exchange.finish(status, hasFailed);
-      if (exchange.headers !== endpoint.headers) return { status, headers: { ...exchange.headers, ...headers }, body };
-      let all = endpoint.merged.get(headers);
-      if (all === undefined) {
-        all = { ...endpoint.headers, ...headers };
-        endpoint.merged.set(headers, all);
-      }
-      return { status, headers: all, body };
-    };
-    const fail = (error: unknown): HttpResponse => finish(internalError(error, api.config));
-
     try {
-      const response = andThen(exchange.admit(), (admission) =>
-        admission.ok
-          ? endpoint.rules.respond(exchange.guard(request, admission.value), admission.value)
-          : admission.error,
+      const admission = exchange.admit();
+      const response = isPromise(admission)
+        ? admission.then((given) => respond(exchange, endpoint, request, given))
+        : respond(exchange, endpoint, request, admission);
+      if (!isPromise(response)) return finish(exchange, endpoint, response);
+      return response.then(
+        (given) => finish(exchange, endpoint, given),
+        (error) => finish(exchange, endpoint, internalError(error, api.config)),
       );
-      return isPromise(response) ? response.then(finish, fail) : finish(response);
     } catch (error) {
-      return fail(error);
+      return finish(exchange, endpoint, internalError(error, api.config));
     }
   };
+}
+
+function respond(
+  exchange: Exchange,
+  { rules }: FastEndpoint,
+  request: HttpRequest,
+  admission: Admission,
+): ApiResponse | Promise<ApiResponse> {
+  return admission.ok ? rules.respond(exchange.guard(request, admission.value), admission.value) : admission.error;
+}
+
+/** Records the request, and adds the standard headers to its response. */
+function finish(exchange: Exchange, endpoint: FastEndpoint, response: ApiResponse): HttpResponse {
+  const { status, headers, body, hasFailed = false } = exchange.lateRefusal ?? response;
+  exchange.finish(status, hasFailed);
+  if (exchange.headers !== endpoint.headers) return { status, headers: { ...exchange.headers, ...headers }, body };
+  let all = endpoint.merged.get(headers);
+  if (all === undefined) {
+    all = { ...endpoint.headers, ...headers };
+    endpoint.merged.set(headers, all);
+  }
+  return { status, headers: all, body };
 }

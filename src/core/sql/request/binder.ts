@@ -15,10 +15,13 @@ const sharedLists = new WeakMap<readonly Parameter[], NamedValues>();
 
 /** Of two values with the same name, the later one counts. */
 function namedValuesOf(list: readonly Parameter[]): NamedValues {
-  if (!list.some(isNamed)) return noNames;
-  const values = new Map<string, Parameter>();
-  for (const value of list) if (value.name !== null) values.set(value.name, value);
-  return values;
+  let values: Map<string, Parameter> | null = null;
+  for (const value of list) {
+    if (value.name === null) continue;
+    values ??= new Map();
+    values.set(value.name, value);
+  }
+  return values ?? noNames;
 }
 
 /**

@@ -6,7 +6,7 @@ import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
 import { parseHrana } from "./hrana-parser.ts";
 import { closeList, NotJson, openList, openObject } from "./json-scanner.ts";
-import { utf8Of } from "./json-text.ts";
+import { type JsonString, utf8Of } from "./json-text.ts";
 import { readParameters } from "./parameter-reader.ts";
 import {
   type BatchPart,
@@ -85,7 +85,7 @@ export function parseBody(
 function parseText(body: Uint8Array): Outcome<ParsedBody> {
   const text = toUtf8(body);
   if (!text.ok) return text;
-  const only = statement(text.value, noParameters);
+  const only = statement(upToNul(text.value), noParameters);
   return done({ statements: [only], disallowedPragma: isDisallowedPragma(only.sql) });
 }
 
@@ -137,11 +137,11 @@ function parseJson(json: BodyReader): Outcome<ParsedBody> {
 
 /** Reads a SQL string, or an array of a SQL string and its parameters. JSON syntax errors take precedence over other errors. */
 function readStatement(json: BodyReader): ParsedStatement {
-  if (json.kind() === "string") return statement(utf8Of(json.readString()), noParameters);
+  if (json.kind() === "string") return statement(sqlOf(json.readString()), noParameters);
   if (json.peek() !== openList) refuseValue(json);
   const start = json.at;
   if (json.enter(closeList) && json.kind() === "string")
-    return statement(utf8Of(json.readString()), readParameters(json));
+    return statement(sqlOf(json.readString()), readParameters(json));
   json.at = start;
   return refuseValue(json);
 }
@@ -152,6 +152,9 @@ function refuseValue(json: BodyReader): never {
   refuse("invalid request");
 }
 
-function statement(text: Uint8Array, parameters: readonly Parameter[]): ParsedStatement {
-  return { sql: upToNul(text), parameters, nameError: parameters.length === 0 ? null : nameError(parameters) };
+/** JSON can have U+0000 only as an escape. */
+const sqlOf = (text: JsonString): Uint8Array => (text.isEscaped ? upToNul(utf8Of(text)) : text.bytes);
+
+function statement(sql: Uint8Array, parameters: readonly Parameter[]): ParsedStatement {
+  return { sql, parameters, nameError: parameters.length === 0 ? null : nameError(parameters) };
 }

@@ -43,13 +43,13 @@ export function putCodePoint(into: Uint8Array, at: number, code: number): number
   return at + 1 + continuations;
 }
 
-const byteOrderMark = [0xef, 0xbb, 0xbf] as const;
 /** Texts of this length and more are read four bytes at a time. */
 const wordsBytesMin = 64;
 const noWords = new Uint32Array(0);
 
 /** Returns the length of the UTF-8 byte order mark at the beginning: 3 or 0. */
-export const markLength = (text: Uint8Array): 0 | 3 => (byteOrderMark.every((byte, at) => text[at] === byte) ? 3 : 0);
+export const markLength = (text: Uint8Array): 0 | 3 =>
+  text[0] === 0xef && text[1] === 0xbb && text[2] === 0xbf ? 3 : 0;
 
 /** Returns the text in UTF-8, which usually is `text` itself. Converts UTF-16 that has a byte order mark, as PowerShell writes it. */
 export function toUtf8(text: Uint8Array): Outcome<Uint8Array> {

@@ -156,7 +156,7 @@ export class InlineReader extends ReaderView {
         const isSuccess = first.type === "json" && first.failure === null && faults === 0;
         if (isSuccess && !this.#limit.hasStopped && clock.monotonicMs() - beganMs < slowMs) {
           counter?.add(kind, options.transaction, statements.length);
-          return { ...first, statements: statements.length };
+          return { type: "json", body: first.body, failure: null, statements: statements.length };
         }
       }
     } catch (error) {
