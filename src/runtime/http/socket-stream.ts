@@ -27,7 +27,8 @@ export function streamOver(socket: TcpSocket, isWebSocket: () => boolean = () =>
         if (!error) for (const chunk of chunks) freeIfSentOnce(chunk);
         written(error);
       };
-      for (const [at, bytes] of chunks.entries()) socket.write(bytes, at === chunks.length - 1 ? freeAndContinue : undefined);
+      for (const [at, bytes] of chunks.entries())
+        socket.write(bytes, at === chunks.length - 1 ? freeAndContinue : undefined);
     },
     final(ended) {
       socket.end();
