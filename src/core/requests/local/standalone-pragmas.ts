@@ -176,7 +176,7 @@ export class StandalonePragmas {
 
   #track(work: SqlRequest, caller: Caller, summary: RequestSummary): Followed {
     const { cluster } = this.#host;
-    if (cluster.role !== "leader" || (work.kind.type === "statements" && work.kind.isReadOnly)) return work;
+    if (cluster.role !== "leader" || work.kind.isReadOnly) return work;
     // A token with table rules can't drop a table, and must not disturb the migration of a user who can.
     if (work.requestOptions.options.target.tableRules !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();

@@ -30,3 +30,22 @@ test("a connection PRAGMA on a stream that closes immediately succeeds, and logs
   }
   expect(lines.filter((line) => line.includes("has no effect: it ends with its request"))).toHaveLength(3);
 });
+
+test("inspecting SQL doesn't count as the first write after a standalone PRAGMA foreign_keys=OFF", async () => {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  const send = (sql: string) => new StreamClient(db.fetch).send(execute(sql), close);
+  await db.exec(`
+    CREATE TABLE parent(id INTEGER PRIMARY KEY);
+    CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE);
+    INSERT INTO parent VALUES(1);
+    INSERT INTO child VALUES(1)`);
+  await send("PRAGMA foreign_keys=OFF");
+  const headers = { "content-type": "application/json" };
+  expect((await db.fetch("/db/sql", { method: "POST", headers, body: '["SELECT 1"]' })).status).toBe(200);
+  // Another application connects before the migration has written anything.
+  await send("PRAGMA foreign_keys=ON");
+  await send("CREATE TABLE new_parent(id INTEGER PRIMARY KEY)");
+  await send("DROP TABLE parent");
+  expect(await db.query("SELECT id FROM child")).toEqual([{ id: 1 }]);
+});
