@@ -1,5 +1,4 @@
-import { joinBytes, messageOf } from "../../base/mod.ts";
-import { streamOf } from "../../base/streams/mod.ts";
+import { isBytes, joinBytes, messageOf } from "../../base/mod.ts";
 import type { CsvFormat } from "../../base/text/mod.ts";
 import { csvMark, optionsOf } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
@@ -128,24 +127,27 @@ export async function exportRows(
   const response = await run(exactly(context, csv?.format));
   if (response.status !== 200) return response;
   const { body } = response;
-  const json = streamOf(body).getReader();
-  const pieces = piecesOf(json, new FileWriter(csv, isLossless));
+  const file = new FileWriter(csv, isLossless);
   const type = csv !== null ? "text/csv; charset=utf-8" : contentTypes.ndjson;
   const headers = { ...response.headers, "Content-Type": type, "X-Content-Type-Options": "nosniff" };
-  const first: Uint8Array[] = [];
   try {
-    // A response that is in memory is read to its end, so that each error gets its status.
-    do {
-      const piece = await pieces.next();
-      if (piece.done) return { status: 200, headers, body: joinBytes(first) };
-      first.push(piece.value);
-    } while (!(body instanceof ReadableStream));
+    if (body instanceof ReadableStream) return { status: 200, headers, body: await streamed(body, file) };
+    const json = isBytes(body) ? body : encoder.encode(body ?? "");
+    return { status: 200, headers, body: joinBytes([file.push(json), file.end()]) };
   } catch (error) {
     return textError(error instanceof QueryError && response.hasFailed !== true ? 400 : 500, messageOf(error));
   }
-  const rest = new ReadableStream<Uint8Array>(
+}
+
+/** Returns the file once its first piece is ready, so that an error up to there gets its status. */
+async function streamed(body: ReadableStream<Uint8Array>, file: FileWriter): Promise<ApiResponse["body"]> {
+  const json = body.getReader();
+  const pieces = piecesOf(json, file);
+  const first = await pieces.next();
+  if (first.done) return new Uint8Array(0);
+  return new ReadableStream<Uint8Array>(
     {
-      start: (controller) => controller.enqueue(joinBytes(first)),
+      start: (controller) => controller.enqueue(first.value),
       async pull(controller) {
         const piece = await pieces.next();
         if (piece.done) controller.close();
@@ -155,5 +157,4 @@ export async function exportRows(
     },
     { highWaterMark: 0 },
   );
-  return { status: 200, headers, body: rest };
 }

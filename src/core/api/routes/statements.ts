@@ -49,6 +49,10 @@ function queryAsJson(request: HttpRequest, context: RouteContext): ApiResponse |
   return submit(kinds.query.text, context.parameters.q?.slice() ?? new Uint8Array(0), context);
 }
 
+let files: Promise<typeof import("../files/mod.ts")> | null = null;
+/** Each `import()` would resolve the module again, which takes longer than a short export. */
+const importFiles = (): Promise<typeof import("../files/mod.ts")> => (files ??= import("../files/mod.ts"));
+
 /** `/db/query`: statements that read. */
 export const query: FastPathRoute = {
   counter: "queries",
@@ -57,9 +61,7 @@ export const query: FastPathRoute = {
   keepsTableRules: true,
   respond(request, context) {
     if (context.parameters.rowFormat === null) return queryAsJson(request, context);
-    return import("../files/mod.ts").then(({ exportRows }) =>
-      exportRows(context, (exact) => queryAsJson(request, exact)),
-    );
+    return importFiles().then(({ exportRows }) => exportRows(context, (exact) => queryAsJson(request, exact)));
   },
 };
 
@@ -139,7 +141,7 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
 }
 
 const runImport = async (request: Request, context: RouteContext): Promise<ApiResponse> =>
-  (await import("../files/mod.ts")).importBody(request, context);
+  (await importFiles()).importBody(request, context);
 
 /** `/db/import`: stores a CSV, NDJSON or Excel file in a table. */
 export const importFile: ApiHandler = async (c) => send(c, await runImport(c.req.raw, c.var));
