@@ -190,7 +190,8 @@ export class Retries implements Workload {
   #isKeyRefused(write: KeyedWrite, text: string): boolean {
     const context = this.#context;
     const { number, database, key } = write;
-    if (text.includes("expected a sequence number close to")) {
+    // These automatic keys have no ticket, so a leader that has dropped a newer receipt refuses them for good.
+    if (text.includes("this idempotency key is older than the leader's receipts")) {
       write.isAbandoned = true;
       return true;
     }
