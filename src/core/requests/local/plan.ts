@@ -3,14 +3,18 @@
  * node computes the plan once and passes it along with the request, because it stays valid when the node's role changes.
  *
  *     request                                      place     on a follower   retry
- *     continues or leaves open a transaction       session   forwards        baton, or never if it may commit before it has one
- *     surely writes                                writer    forwards        key, or else forward-id
+ *     continues a transaction                      session   forwards        baton
+ *     leaves one open, or makes temporary objects  session   forwards        baton, or never if it may commit before it has one
+ *     the same with a key, if it may commit        nowhere
+ *     surely writes, or is a strong /db/request    writer    forwards        key, or else forward-id
  *     seems to read                                inline    by its level    the same, or harmless if it can't write
  *     the same with PRAGMAs, or only inspects SQL  reader    by its level    the same
  *
+ * Only a libSQL stream can leave something open, and `/db/transaction` begins one. A BEGIN in `/db/execute` ends with its request.
+ *
  * Keywords can mislead, which only costs time: a request that turns out to need another place has had no effect, and runs again there.
- * What depends on the node's state is decided later: whether a write runs inline, in a group or aside (`WriteTask`), and whether an
- * inline read is short enough (`ShortReads`).
+ * `sql/results/rerun.ts` lists the reasons. What depends on the node's state is decided later: whether a write runs inline, in a group or
+ * aside (`WriteTask`), and whether a read is short enough for the main thread (`ShortReads`).
  */
 import type { ReadLevel } from "../../service/mod.ts";
 import { hasSql } from "../../sql/kinds/mod.ts";
@@ -20,7 +24,7 @@ import { hasKey, isForSession, type SqlRequest } from "./sql-request.ts";
 /**
  * Where a request runs first.
  * - `inline`: on the main thread, without a task if its consistency level needs no wait. Otherwise like `reader`.
- * - `reader`: on a snapshot, once its consistency level is met.
+ * - `reader`: on a snapshot, by a task that waits for its consistency level. The task still tries the main thread before a reader thread.
  * - `writer`: through the log.
  * - `session`: on the leader's connection for an open transaction or for temporary objects.
  * - `nowhere`: it is refused, because it has an idempotency key and may commit in a session, where no key can be stored.

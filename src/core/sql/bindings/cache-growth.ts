@@ -3,7 +3,7 @@
  * not repeated, it merely duplicates the kernel's cache, and WASM memory never shrinks. So the caches of an instance share a limit that
  * starts small, and rises when misses show reuse. If a page was last missed n misses ago, a cache of n pages would still have had it.
  * The limit rises to a larger size once that would have saved enough of the recent misses. It never falls, because an idle node
- * replaces its instances. No cache exceeds the size that its connection has asked for.
+ * replaces the instances that have grown. No cache exceeds the size that its connection has asked for.
  */
 import { type CacheMethod, type CacheMethods, pageHeaderBytes } from "./cache-methods.ts";
 
