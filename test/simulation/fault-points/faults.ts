@@ -24,14 +24,14 @@ const onceAndLasting = (kind: FaultKind, usualPoints: number): Fault[] =>
 export const faults: readonly Fault[] = [
   { kind: "quota", lasts: true, usualPoints: 16 },
   ...onceAndLasting("full disk", 30),
-  ...onceAndLasting("time limit", 150),
+  ...onceAndLasting("time limit", 400),
   ...onceAndLasting("no memory", 1000),
   ...onceAndLasting("full temporary file", 60),
   ...onceAndLasting("broken temporary file", 60),
   // These end a request, so they can't strike it again.
-  { kind: "watchdog", lasts: false, usualPoints: 150 },
-  { kind: "cancellation", lasts: false, usualPoints: 150 },
-  { kind: "disconnect", lasts: false, usualPoints: 150 },
+  { kind: "watchdog", lasts: false, usualPoints: 500 },
+  { kind: "cancellation", lasts: false, usualPoints: 500 },
+  { kind: "disconnect", lasts: false, usualPoints: 500 },
 ];
 
 export const needsTimeLimit = ({ kind }: Fault): boolean => kind === "time limit" || kind === "watchdog";
