@@ -171,6 +171,9 @@ export class PendingRows {
     this.#cut(committed);
     this.#nested.committed = committed;
     if (this.bytes > 1) return;
+    // The first byte, which names the format, may have been lost with a spill that found the disk full.
+    this.#cut(nothing);
+    if (this.#isOn) this.encoder.begin();
     this.#fault = null;
     this.#isCut = false;
   }

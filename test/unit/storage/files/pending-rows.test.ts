@@ -77,6 +77,22 @@ test("on a full disk, change capture marks its pending row changes as incomplete
   expect([rows.fault, rows.bytes]).toEqual([null, 1]);
 });
 
+test.each([0, 4])(
+  "the changes after a rollback are whole, although the disk had room for only %i bytes",
+  (roomBytes) => {
+    const files = new FaultyFiles();
+    const rows = new PendingRows(files, "rows", 4);
+    const expected = new PendingRows(new FaultyFiles(), "rows", 4);
+    for (const one of [rows, expected]) one.capture(true);
+    files.roomBytes = roomBytes;
+    add(rows, 1, 2, 3, 4, 5, 6);
+    rows.rollback();
+    files.roomBytes = Number.POSITIVE_INFINITY;
+    for (const one of [rows, expected]) add(one, 7, 8, 9);
+    expect(bytesOf(rows)).toEqual(bytesOf(expected));
+  },
+);
+
 test("closing the change capture buffer frees its memory, although a pooled connection keeps the object alive", () => {
   const rows = new PendingRows(new FaultyFiles(), "rows", 1 << 24);
   rows.capture(true);
