@@ -101,7 +101,10 @@ export class Injection {
 
   fileError(call: FileCall, path: string): ReturnType<FileJudge> {
     const error = errorOf(this.fault.kind, call, path);
-    return error !== null && this.#strikes() ? error : null;
+    if (error === null || !this.#strikes()) return null;
+    // One file has the row changes of a whole group.
+    this.hasStruckSharedWork ||= this.#isInWriter && path.endsWith("-rows");
+    return error;
   }
 
   get #thread(): string {
