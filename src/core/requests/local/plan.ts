@@ -1,6 +1,6 @@
 /**
  * Decides where a request goes. `planOf` looks only at the request: at its kind, its options, and a summary of its SQL's keywords. A
- * node computes the plan once and passes it along with the request, because it stays valid when the node's role changes.
+ * node passes the plan along with the request, because it stays valid when the node's role changes.
  *
  *     request                                      place     on a follower   retry
  *     continues a transaction                      session   forwards        baton
