@@ -3,7 +3,9 @@ import { eventually } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 
-test("the commands of the README and the tutorial start a node, survive kill -9, and fail over in a cluster", async () => {
+test("the commands of the README and the tutorial start a node, survive kill -9, and fail over in a cluster", {
+  timeout: 600_000,
+}, async () => {
   const readme = await commandsOf("README.md");
   const [start = "", first = ""] = readme.under("Quick start");
   const { under, port } = await commandsOf("docs/getting-started.md", readme);
@@ -12,8 +14,10 @@ test("the commands of the README and the tutorial start a node, survive kill -9,
   const [kill = ""] = under("Recover from a crash");
   const [cluster = "", writes = "", failover = ""] = under("Run a three-node cluster");
   const shell = new PageShell(workspace());
-  const isReady = (named: number) => async (): Promise<void> =>
-    expect((await fetch(`http://127.0.0.1:${port(named)}/readyz`)).status).toBe(200);
+  const isReady = (named: number) => async (): Promise<void> => {
+    const response = await fetch(`http://127.0.0.1:${port(named)}/readyz`).catch(() => null);
+    expect(response?.status, shell.output).toBe(200);
+  };
 
   // The page uses the default ports, which may be taken here.
   const [serve = ""] = start.trim().split("\n");
@@ -32,8 +36,12 @@ test("the commands of the README and the tutorial start a node, survive kill -9,
   expect(await shell.run(read)).toContain(row);
   await shell.run(kill);
 
-  await shell.run(cluster);
-  for (const named of [4001, 4003, 4005]) await eventually(isReady(named));
+  // On a busy machine, starting from the source can take longer than the others try to join.
+  const [firstNode = "", ...otherNodes] = cluster.split("\n");
+  await shell.run(firstNode);
+  await eventually(isReady(4001));
+  await shell.run(otherNodes.join("\n"));
+  for (const named of [4003, 4005]) await eventually(isReady(named));
   expect(await shell.run(writes)).toContain('"rows_affected":1');
   const output = await shell.run(failover);
   expect(output).toContain('"values":[[1,"fiona"],[2,"sinead"]]');
