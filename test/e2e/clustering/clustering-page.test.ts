@@ -30,7 +30,8 @@ test("the commands of docs/clustering.md and docs/backup.md replace and restart 
   await shell.run(backup);
   await admin(4001, "/db/execute", `-d '["DROP TABLE notes"]'`);
   expect(await notes()).toContain("no such table");
-  await shell.run(load);
+  // An election on a busy machine fails a load. One that has succeeded must show.
+  await expect.poll(() => shell.run(load), { interval: 1000 }).toContain('{"results":[]}');
   expect(await notes()).toContain('"values":[[0]]');
 
   expect(await run("A rolling restart")).toMatch(/\[\+\]sync ok.*"v\d+\.\d+\.\d+"/s);
