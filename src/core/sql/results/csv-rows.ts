@@ -14,7 +14,7 @@ import {
 } from "../../base/text/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { ByteOutput } from "./byte-output.ts";
-import { writeJsonString } from "./json-string.ts";
+import { hexDigits, writeJsonString } from "./json-string.ts";
 import { isUtf8 } from "./text-encoding.ts";
 
 /** Begins and ends the lines. No UTF-8 has this byte. */
@@ -23,7 +23,6 @@ export const csvMark = 0xff;
 const quote = 0x22;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-const hexDigits = encoder.encode("0123456789abcdef");
 
 /** Writes the lines of one result. The separator must be a comma or a semicolon. */
 export class CsvRows {

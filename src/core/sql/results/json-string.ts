@@ -20,7 +20,7 @@ for (const [character, letter] of ['""', "\\\\", "\nn", "\rr", "\tt", "\bb", "\f
   if (character && letter) treatment[character.charCodeAt(0)] = letter.charCodeAt(0);
 }
 
-const hexDigits = new TextEncoder().encode("0123456789abcdef");
+export const hexDigits: Uint8Array = new TextEncoder().encode("0123456789abcdef");
 const replacement = new TextEncoder().encode("\\ufffd");
 
 /**
