@@ -405,21 +405,12 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["config", "auth", "consensus/node", "storage/threads", "peers/transport", "service"],
   },
-  "cluster/guest": {
+  "edge/device": {
     modules: ["base", "base/streams", "ports", "config", "consensus/raft", "peers/wire", "peers/transport"],
     types: ["cluster/host", "cluster/membership"],
   },
-  "cluster/outbox": {
-    modules: [
-      "base",
-      "base/streams",
-      "ports",
-      "sql/words",
-      "sql/results",
-      "sql/request",
-      "peers/wire",
-      "cluster/guest",
-    ],
+  "edge/outbox": {
+    modules: ["base", "base/streams", "ports", "sql/words", "sql/results", "sql/request", "peers/wire", "edge/device"],
     types: ["peers/transport", "service"],
   },
   "cluster/settings": {
@@ -559,7 +550,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/tokens",
     ],
   },
-  "server/guests": {
+  "edge/hub": {
     modules: [
       "base",
       "base/streams",
@@ -575,16 +566,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cluster/replication",
       "service",
     ],
-    types: [
-      "config",
-      "consensus/raft",
-      "storage/files",
-      "storage/work",
-      "cluster/host",
-      "cluster/membership",
-      "server/handlers",
-      "server/tokens",
-    ],
+    types: ["config", "consensus/raft", "storage/files", "storage/work", "cluster/host", "cluster/membership"],
   },
   "server/tls": { modules: ["base"], types: ["ports", "auth"], packages: ["@noble/curves"] },
   "server/guard": { modules: ["base", "base/streams", "base/protocol", "ports"] },
@@ -644,9 +626,9 @@ export const table: Readonly<Record<string, Module>> = {
       "server/leases",
       "server/tokens",
       "server/serving",
-      "server/guests",
-      "cluster/guest",
-      "cluster/outbox",
+      "edge/hub",
+      "edge/device",
+      "edge/outbox",
       "server/tls",
       "service",
     ],

@@ -1,6 +1,6 @@
 import { dataPaths, done, failed, type Hasher, type Outcome } from "../base/mod.ts";
-import type { HubNetwork } from "../cluster/guest/mod.ts";
-import type { Outbox } from "../cluster/outbox/mod.ts";
+import type { HubNetwork } from "../edge/device/mod.ts";
+import type { Outbox } from "../edge/outbox/mod.ts";
 import type { OutboxTarget } from "../peers/wire/mod.ts";
 import { ThreadFiles } from "../ports/mod.ts";
 import { type OutboxCall, type OutboxReply, oneDatabaseRefusals } from "../service/mod.ts";
@@ -46,7 +46,7 @@ export class GuestOutbox {
   }
 
   async #create(): Promise<Outbox> {
-    const { Outbox } = await import("../cluster/outbox/mod.ts");
+    const { Outbox } = await import("../edge/outbox/mod.ts");
     const { ports, log, life } = this.#base;
     const { host } = this.#built;
     const outbox = new Outbox({

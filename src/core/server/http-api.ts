@@ -16,6 +16,7 @@ import {
 } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, isLoopback, isUnspecifiedIp } from "../config/mod.ts";
+import { Guests, type HubServices } from "../edge/hub/mod.ts";
 import type { AcceptGuest, HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import { housekeeper, internalOptions, type Service } from "../service/mod.ts";
 import { kinds } from "../sql/kinds/mod.ts";
@@ -23,7 +24,6 @@ import { asOwnSql, plainOptions } from "../sql/results/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress } from "./bound-address.ts";
 import { listenError } from "./error-hints.ts";
-import { Guests, type HubServices } from "./guests/mod.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";

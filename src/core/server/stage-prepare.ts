@@ -106,7 +106,7 @@ async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecur
 
 async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Promise<Outcome<PeerAccess>> {
   const { ports, log, life } = base;
-  const { HubFollower, HubNetwork, readHubAccess } = await import("../cluster/guest/mod.ts");
+  const { HubFollower, HubNetwork, readHubAccess } = await import("../edge/device/mod.ts");
   const access = readHubAccess(ports.files, hub);
   if (!access.ok) return access;
   const network = new HubNetwork();

@@ -24,7 +24,7 @@ export const guestMutants: readonly Mutant[] = [
   {
     name: "guest-chooses-forward-id",
     about: "a guest uses a follower's next forward ID, whose write is then taken for a retry",
-    file: "src/core/server/guests/guest-statements.ts",
+    file: "src/core/edge/hub/guest-statements.ts",
     from: "forwardIdOf(write.id, database)",
     to: "write.id",
     ...withGuests,
@@ -48,7 +48,7 @@ export const guestMutants: readonly Mutant[] = [
   {
     name: "guest-misses-own-write",
     about: "a follower tells a guest to wait for an index from before its write",
-    file: "src/core/server/guests/guest-calls.ts",
+    file: "src/core/edge/hub/guest-calls.ts",
     from: "ledTerm === host.cluster.term || (await context.catchUp())",
     to: "true",
     ...withGuests,
@@ -56,7 +56,7 @@ export const guestMutants: readonly Mutant[] = [
   {
     name: "guest-outlasts-withdrawal",
     about: "a follower trusts its cached token, and sends a guest the commits that follow the withdrawal",
-    file: "src/core/server/guests/guests.ts",
+    file: "src/core/edge/hub/guests.ts",
     from: "tokens.findWithoutLag(secretHash)",
     to: "tokens.find(secretHash, false)",
     ...withGuests,
@@ -64,7 +64,7 @@ export const guestMutants: readonly Mutant[] = [
   {
     name: "guest-exceeds-memory",
     about: "a guest's requests and unread replies pile up on the hub",
-    file: "src/core/server/guests/guest-memory.ts",
+    file: "src/core/edge/hub/guest-memory.ts",
     from: "this.#endLargest();",
     to: "return;",
     ...withGuests,
@@ -88,7 +88,7 @@ export const guestMutants: readonly Mutant[] = [
   {
     name: "bound-guest-learns-leader",
     about: "a guest of one database may make the calls of any guest, one of which names the leader's address",
-    file: "src/core/server/guests/guest-calls.ts",
+    file: "src/core/edge/hub/guest-calls.ts",
     from: '"node-meta": hubMeta,',
     to: '"node-meta": atLeader,',
     ...withTenantGuests,

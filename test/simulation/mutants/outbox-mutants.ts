@@ -6,7 +6,7 @@ export const outboxMutants: readonly Mutant[] = [
   {
     name: "outbox-directory-not-synced",
     about: "a device that loses power forgets writes that it has confirmed",
-    file: "src/core/cluster/outbox/outbox-disk.ts",
+    file: "src/core/edge/outbox/outbox-disk.ts",
     from: 'return this.files.call("syncDir", this.dir);',
     to: "return Promise.resolve();",
     ...withOutboxes,
@@ -22,7 +22,7 @@ export const outboxMutants: readonly Mutant[] = [
   {
     name: "outbox-mark-belongs-to-token",
     about: "a clone with another token repeats the writes of its original",
-    file: "src/core/server/guests/outbox-batches.ts",
+    file: "src/core/edge/hub/outbox-batches.ts",
     from: 'hashOf("file", fileSecret)',
     to: "hashOf(guest.secretHash, fileSecret)",
     ...withOutboxes,
@@ -30,7 +30,7 @@ export const outboxMutants: readonly Mutant[] = [
   {
     name: "outbox-mark-reveals-secret",
     about: "a guest finds another device's mark in its copy and moves it, so that the device drops its writes",
-    file: "src/core/server/guests/outbox-batches.ts",
+    file: "src/core/edge/hub/outbox-batches.ts",
     from: 'hashOf("file", fileSecret)',
     to: "fileSecret",
     ...withOutboxes,

@@ -1,9 +1,9 @@
 /** A guest with a valid token tries to move the marks of other devices, which would make them drop or repeat writes. */
 import { present } from "../../../src/core/base/mod.ts";
-import { parseName } from "../../../src/core/cluster/outbox/file-names.ts";
+import { outboxStatements } from "../../../src/core/edge/hub/outbox-batches.ts";
+import { parseName } from "../../../src/core/edge/outbox/file-names.ts";
 import { writeArguments } from "../../../src/core/peers/wire/call-payloads.ts";
 import type { OutboxDelivery } from "../../../src/core/peers/wire/mod.ts";
-import { outboxStatements } from "../../../src/core/server/guests/outbox-batches.ts";
 import { joinBatch } from "../../../src/core/sql/request/mod.ts";
 import type { Liar } from "../guests/liar.ts";
 import type { SimulatedNode } from "../harness/simulated-node.ts";

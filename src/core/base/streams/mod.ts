@@ -1,5 +1,6 @@
 /** base/streams: body streams with backpressure and cancellation. */
 
+export { Conditions } from "./conditions.ts";
 export { Deferred } from "./deferred.ts";
 export { gather } from "./gather.ts";
 export { beginsAsGzip, gzip } from "./gzip.ts";

@@ -1,4 +1,6 @@
 /** peers/transport: connections, handshakes and calls between nodes. */
+
+export type { CallHandler } from "./call-server.ts";
 export {
   type CallBody,
   type CallHandlers,

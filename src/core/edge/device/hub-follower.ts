@@ -1,0 +1,272 @@
+import { build, isBytes, type LogIndex, type NodeId } from "../../base/mod.ts";
+import { beginsAsGzip, Conditions } from "../../base/streams/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import type { FormationOutcome } from "../../cluster/membership/mod.ts";
+import { type HubConfig, WatchedFiles } from "../../config/mod.ts";
+import { isVoter, type Snapshot } from "../../consensus/raft/mod.ts";
+import { type CallBody, expandedBytesMax, type GuestPorts, HubConnection } from "../../peers/transport/mod.ts";
+import { abilities, followMsMax, type GuestPosition, type HubUpdate } from "../../peers/wire/mod.ts";
+import { type Logger, type RuntimePorts, randomInteger } from "../../ports/mod.ts";
+import { type HubAccess, readHubAccess } from "./hub-access.ts";
+import type { HubNetwork } from "./hub-network.ts";
+import { messageOf, positionOf } from "./hub-updates.ts";
+import { type Outage, redialDelayMs } from "./redial.ts";
+
+const dialMsMax = 15_000;
+/** A dead connection is noticed much sooner, and the time starts anew while data is moving slowly. */
+const answerMsMax = 300_000;
+/** A connection that has worked for this long ends an outage. */
+const lastingMs = 5_000;
+/** How long a write waits for the copy to contain it. */
+const ownWriteMsMax = 5_000;
+/** How long a new guest in an application waits for a hub that it can't reach. */
+const firstContactMsMax = 30_000;
+/** Pauses after answers that left the copy behind, as when the disk is full or other guests are being copied first. */
+const stalledMs = { first: 250, withoutNews: 2_000, max: 60_000 } as const;
+
+export interface HubFollowerOptions {
+  readonly hub: HubConfig;
+  readonly access: HubAccess;
+  /** See `Identity.ownerId`. */
+  readonly ownerId: NodeId;
+  readonly network: HubNetwork;
+  readonly ports: GuestPorts & Pick<RuntimePorts, "dialHub" | "entropy" | "files">;
+  readonly log: Logger;
+  /** Whether `run` waits for the hub, as an application's `open` does. */
+  readonly waitsForHub: boolean;
+  /** Aborted when the node begins to stop. Requests in flight still need the connection then. */
+  readonly stopping: AbortSignal;
+  /** Gets an unexpected exception. */
+  failed(error: unknown): void;
+}
+
+/** Keeps a guest connected to its hub, and its copy up to date. */
+export class HubFollower {
+  readonly #host: NodeHost;
+  readonly #options: HubFollowerOptions;
+  readonly #conditions: Conditions;
+  #access: HubAccess;
+  /** Why the last connection has ended. Null before that, and once the next one works. */
+  #failure: { readonly type: Outage["type"]; readonly reason: string } | null = null;
+  #outageSinceMs: number;
+  #spreadMs = 0;
+  /** The download of a database with another history, until it fails. */
+  #replacing: Promise<string | null> | null = null;
+
+  constructor(host: NodeHost, options: HubFollowerOptions) {
+    this.#host = host;
+    this.#options = options;
+    this.#access = options.access;
+    this.#outageSinceMs = host.nowMs();
+    this.#conditions = new Conditions(options.ports.timers);
+    host.committedEntries.watch(this.#conditions.check);
+    host.cluster.watch(this.#conditions.check);
+    options.stopping.addEventListener("abort", this.#conditions.check);
+  }
+
+  get hasCopy(): boolean {
+    return this.#host.copy.isReadable && !this.#isVoterDirectory;
+  }
+
+  /** Such a directory may hold the only copy of another database, which the hub's would replace. */
+  get #isVoterDirectory(): boolean {
+    return isVoter(this.#host.cluster.configuration, this.#options.ownerId);
+  }
+
+  /** Starts to follow the hub. */
+  async run(): Promise<FormationOutcome> {
+    const { hub, ports, waitsForHub, stopping, failed } = this.#options;
+    if (this.#isVoterDirectory)
+      return {
+        type: "failed",
+        reason: "this data directory belongs to a voter or a single node, so -hub needs another one",
+      };
+    const paths = hub.caFile === null ? [hub.tokenFile] : [hub.tokenFile, hub.caFile];
+    new WatchedFiles(ports.files, paths, ports.timers).watch(() => this.#reload());
+    this.#stayConnected().catch(failed);
+    if (!waitsForHub) return { type: "formed" };
+    const isSettled = (): boolean => stopping.aborted || this.#isStartSettled;
+    while (!isSettled()) await this.#conditions.until(isSettled, followMsMax);
+    const reason = this.#host.copy.status.problem ?? "stopped before the first copy had arrived";
+    return this.hasCopy ? { type: "formed" } : { type: "failed", reason };
+  }
+
+  get #isStartSettled(): boolean {
+    const { cluster, copy } = this.#host;
+    if (this.hasCopy) return copy.problem !== null || (cluster.leader !== null && copy.age.ms !== null);
+    if (this.#failure === null) return false;
+    return this.#failure.type === "refused" || this.#host.nowMs() - this.#outageSinceMs >= firstContactMsMax;
+  }
+
+  #reload(): void {
+    const { ports, hub, network, log } = this.#options;
+    const read = readHubAccess(ports.files, hub);
+    if (!read.ok) {
+      log.log("hub", `${read.error}; the previous one stays in use`);
+      return;
+    }
+    if (read.value.secret !== this.#access.secret) network.route?.connection.close("the token has changed");
+    this.#access = read.value;
+    this.#outageSinceMs = this.#host.nowMs();
+    this.#conditions.check();
+  }
+
+  async #stayConnected(): Promise<void> {
+    const host = this.#host;
+    const { network, ports } = this.#options;
+    while (host.isOpen) {
+      const access = this.#access;
+      const connection = this.#connect(access);
+      network.route = {
+        connection,
+        secret: access.secret,
+        isConfirmed: false,
+        awaitCopy: (index) => this.#awaitCopy(index),
+        receives: (index, waitMsMax) => this.#receives(connection, index, waitMsMax),
+      };
+      const reason = await this.#follow(connection);
+      if (!host.isOpen) return;
+      connection.close(reason);
+      const isMisfit = connection.welcome !== null && !network.route.isConfirmed;
+      network.route = null;
+      const unrefusedType = reason.startsWith("dial tcp") ? "unreached" : "broken";
+      const type = connection.ending?.type === "refused" || isMisfit ? "refused" : unrefusedType;
+      this.#failure = { type, reason };
+      this.#loseLeader(`no connection to the hub: ${reason}`);
+      const outage: Outage = { type, durationMs: host.nowMs() - this.#outageSinceMs, spreadMs: this.#spreadMs };
+      const delayMs = redialDelayMs(outage, randomInteger(ports.entropy, 2) / 2 ** 16);
+      await this.#conditions.until(() => this.#access !== access, delayMs);
+    }
+  }
+
+  #connect({ secret, authorities }: HubAccess): HubConnection {
+    const { ports, hub } = this.#options;
+    const { cluster } = this.#host;
+    return new HubConnection(ports, {
+      hello: { secret, version: build.version, abilities },
+      dial: (events) => ports.dialHub({ url: hub.url, authorities, timeoutMs: dialMsMax }, events),
+      arriving: () => cluster.leader !== null && this.#host.peerSending(cluster.leader),
+      ended: this.#conditions.check,
+    });
+  }
+
+  /** Asks for news until that fails. Returns the reason. */
+  async #follow(connection: HubConnection): Promise<string> {
+    const host = this.#host;
+    // Requests need to know the leader, whose name would otherwise arrive only with the missed entries.
+    const greeting = await this.#ask(connection, true);
+    if (typeof greeting === "string") return greeting;
+    this.#options.log.log("hub", `connected to the hub as ${connection.welcome?.name}`);
+    const connectedMs = host.nowMs();
+    let stalls = 0;
+    for (;;) {
+      const before = host.node.commitIndex;
+      const update = await this.#ask(connection, false);
+      if (host.nowMs() - connectedMs >= lastingMs) this.#outageSinceMs = host.nowMs();
+      if (typeof update === "string") return update;
+      await this.#keepAliveWhile(
+        connection,
+        () => this.#replacing !== null || (host.node.isApplying && !host.copy.needsReplacement),
+      );
+      // A snapshot doesn't tell whether it is still current, and an idle hub would say so only with its next keepalive.
+      if (update.news.type === "snapshot") await this.#ask(connection, true);
+      const isBehind = update.isOtherHistory || update.commitIndex > before;
+      stalls = isBehind && update.leader !== null && host.node.commitIndex === before ? stalls + 1 : 0;
+      if (stalls === 0) continue;
+      const pauseMsMax = update.news.type === "none" ? stalledMs.withoutNews : stalledMs.max;
+      const resumeMs = host.nowMs() + Math.min(stalledMs.first * 2 ** (stalls - 1), pauseMsMax);
+      await this.#keepAliveWhile(connection, () => host.nowMs() < resumeMs);
+    }
+  }
+
+  /** Asks for no news meanwhile, but keeps the connection open and learns of new leaders. */
+  async #keepAliveWhile(connection: HubConnection, isBusy: () => boolean): Promise<void> {
+    const host = this.#host;
+    const isOver = (): boolean => !host.isOpen || connection.ending !== null || !isBusy();
+    let askedMs = host.nowMs();
+    while (!isOver()) {
+      await this.#conditions.until(isOver, stalledMs.first);
+      if (host.nowMs() - askedMs < followMsMax / 2) continue;
+      await this.#ask(connection, true);
+      askedMs = host.nowMs();
+    }
+  }
+
+  /** Makes one call, and applies its answer. Returns the reason if the connection is of no more use. */
+  async #ask(connection: HubConnection, isBusy: boolean): Promise<HubUpdate | string> {
+    const position = positionOf(this.#host, isBusy);
+    const result = await connection.call("follow", position, { timeoutMs: answerMsMax });
+    const misfit = this.#confirmRoute();
+    if (misfit !== null) return misfit;
+    if (result.type === "failed") return "it can't serve this guest now";
+    if (result.type !== "answered") return result.reason;
+    const bytes = await this.#expand(result.body);
+    if (result.value.news.type === "entries" && bytes === null) return "it has sent damaged entries";
+    if (!this.#host.isOpen) return "the node is stopping";
+    this.#failure = null;
+    this.#host.cluster.hub = result.value.hub ?? null;
+    this.#spreadMs = result.value.redialSpreadMs;
+    this.#apply(result.value, position, bytes);
+    return result.value;
+  }
+
+  /** Opens the route for requests once the hub has admitted this guest. Returns the reason if the token doesn't fit the copy. */
+  #confirmRoute(): string | null {
+    const { route } = this.#options.network;
+    if (route === null || route.isConfirmed || route.connection.welcome === null || !this.#host.isOpen) return null;
+    const misfit = this.#host.copy.admittedFor(route.connection.welcome.database);
+    route.isConfirmed = misfit === null;
+    return misfit;
+  }
+
+  async #expand(body: CallBody | null): Promise<Uint8Array<ArrayBuffer> | null> {
+    if (!isBytes(body)) return null;
+    return beginsAsGzip(body) ? this.#options.ports.compression.decompress(body, expandedBytesMax) : body;
+  }
+
+  #apply(update: HubUpdate, position: GuestPosition, bytes: Uint8Array<ArrayBuffer> | null): void {
+    const host = this.#host;
+    const { leader, news } = update;
+    if (leader === null) this.#loseLeader("the hub has no leader");
+    else if (update.isOtherHistory || host.copy.needsReplacement) {
+      this.#loseLeader(replacementProblem(host.copy));
+      if (news.type === "snapshot") void this.#replaceCopy(leader, news.snapshot);
+    } else {
+      host.copy.problem = null;
+      host.receive(messageOf(update, position, leader, host.cluster.id), bytes && { bytes, images: [] }, update.ageMs);
+      this.#conditions.check();
+    }
+  }
+
+  async #replaceCopy(from: NodeId, snapshot: Snapshot): Promise<void> {
+    const replacing = this.#host.copy.replace(from, snapshot);
+    this.#replacing = replacing;
+    const reason = await replacing;
+    if (reason === null || this.#replacing !== replacing) return;
+    this.#replacing = null;
+    this.#options.log.log("hub", `failed to copy the hub's database: ${reason}`);
+  }
+
+  #loseLeader(problem: string): void {
+    const { cluster, copy } = this.#host;
+    if (problem !== copy.problem) this.#options.log.log("hub", problem);
+    copy.problem = problem;
+    if (cluster.leader !== null) this.#host.peerGone(cluster.leader);
+    this.#conditions.check();
+  }
+
+  #awaitCopy(index: LogIndex): Promise<void> {
+    return this.#conditions.until(() => this.#host.node.commitIndex >= index, ownWriteMsMax);
+  }
+
+  async #receives(connection: HubConnection, index: LogIndex, waitMsMax: number): Promise<boolean> {
+    const hasEntry = (): boolean => this.#host.node.commitIndex >= index;
+    await this.#conditions.until(() => connection.ending !== null || hasEntry(), waitMsMax);
+    return connection.ending === null && hasEntry();
+  }
+}
+
+function replacementProblem({ isLost }: NodeHost["copy"]): string {
+  if (isLost) return "the copy from the hub was damaged, so its database is being copied again";
+  return "the hub was restored or has lost writes, so its database is being copied again";
+}

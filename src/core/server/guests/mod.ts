@@ -1,2 +1,0 @@
-/** server/guests: serves the devices that keep a copy of the database with a token, without being members. */
-export { Guests, type HubServices } from "./guests.ts";

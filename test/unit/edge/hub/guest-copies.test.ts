@@ -1,0 +1,38 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { logIndex } from "../../../../src/core/base/mod.ts";
+import { StopSwitch } from "../../../../src/core/base/streams/mod.ts";
+import type { NodeHost } from "../../../../src/core/cluster/host/mod.ts";
+import { type Guest, GuestProgress } from "../../../../src/core/edge/hub/guest.ts";
+import { GuestCopies } from "../../../../src/core/edge/hub/guest-copies.ts";
+import { fakePorts } from "./fake-ports.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const newGuest = () => ({ gone: new StopSwitch(), progress: new GuestProgress() }) as Guest;
+
+test("eight guests share one snapshot, the ninth waits until they are slow, and the last to leave releases it", async () => {
+  const pins = new Set<number>();
+  const lend = (index: number) => {
+    pins.add(index);
+    return { shape: {}, isReleased: () => !pins.has(index), release: () => pins.delete(index) };
+  };
+  const node = { commitIndex: 10, logMetadata: { termAt: () => 1, configurationAt: () => null } };
+  const host = { node, snapshots: { lend }, nowMs: () => Date.now() } as unknown as NodeHost;
+  const copies = new GuestCopies(host, fakePorts.timers, () => {});
+  const first = Array.from({ length: 8 }, newGuest);
+  for (const guest of first) {
+    expect(await copies.offer(guest)).toMatchObject({ index: 10 });
+    node.commitIndex++;
+  }
+  const ninth = newGuest();
+  expect(await copies.offer(ninth)).toBeNull();
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect(await copies.offer(ninth)).toMatchObject({ index: 18 });
+  expect(copies.of(ninth, logIndex(10))).toBeNull();
+  for (const guest of first) {
+    expect([...pins]).toEqual([10, 18]);
+    copies.end(guest);
+  }
+  expect([...pins]).toEqual([18]);
+});
