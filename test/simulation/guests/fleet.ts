@@ -110,6 +110,37 @@ export class Fleet {
     return JSON.parse(await this.fetch(this.leader, `/tokens/${name}`, { perms, ...terms })).secret;
   }
 
+  /** Creates a token, and saves its secret where the device looks for it. */
+  async giveToken({ disk }: SimulatedNode, name: string, terms: object = {}): Promise<void> {
+    disk.put(tokenFile, Buffer.from(await this.createToken(name, terms)));
+    disk.setModified(tokenFile, this.sim.nowMs);
+  }
+
+  /** Sends the leader a request that must succeed. */
+  atHub(target: string, content: object | null, method?: "DELETE" | "PATCH"): Promise<string> {
+    return this.fetch(this.leader, target, content, method === undefined ? {} : { method });
+  }
+
+  async startHubs(): Promise<void> {
+    for (const hub of this.hubs) {
+      hub.start();
+      await this.reachLeader([hub]);
+    }
+  }
+
+  /** `choice` is empty for all databases, or `db=NAME`. */
+  async backUp(choice: string): Promise<Uint8Array> {
+    const reply = await this.send(this.leader, `/db/backup?${choice}`, null);
+    check(reply.type === "answer" && reply.status === 200, "a healthy hub serves every request", "a backup");
+    return reply.type === "answer" ? reply.body : new Uint8Array(0);
+  }
+
+  untilRefusing(device: SimulatedNode): Promise<void> {
+    return this.until("a device refuses a token for another database", async () =>
+      textOf(await this.send(device, "/db/query?level=none", ["SELECT 1"])).includes("for another database"),
+    );
+  }
+
   async until(property: string, holds: () => Promise<boolean>): Promise<void> {
     const { waitMsMax } = this;
     const endMs = this.sim.nowMs + waitMsMax;

@@ -5,7 +5,6 @@
 import { present } from "../../../src/core/base/mod.ts";
 import { ReceiptTable } from "../../../src/core/requests/deduplication/receipt-table.ts";
 import { ForwardIds } from "../../../src/core/requests/forwarding/forwarded-write.ts";
-import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
 import { check } from "../edge/edge-checks.ts";
 import { edgeSizes } from "../edge/edge-options.ts";
@@ -13,15 +12,13 @@ import { failCard, startChecked } from "../edge/failing-card.ts";
 import type { HttpReply } from "../harness/simulated-http.ts";
 import type { SimulatedNode } from "../harness/simulated-node.ts";
 import type { Simulation } from "../harness/simulation.ts";
-import { Thread } from "../harness/thread.ts";
 import { textOf } from "../sql/cluster.ts";
-import { Fleet, isSuccess, tokenFile } from "./fleet.ts";
-import { Liar } from "./liar.ts";
+import { isSuccess } from "./fleet.ts";
+import { FleetRun } from "./fleet-run.ts";
 import { liarTokens, lies, type Stage } from "./lies.ts";
 import { ownWriteMsMax, saleSql, sellInTransaction, waysToSell } from "./selling.ts";
 import { playThinLink } from "./thin-link.ts";
 
-const runMsMax = 3_600_000;
 const rounds = 3;
 const commitMsMax = 1_000;
 /** The guests' budget, and the replies with which one of them exceeds it. */
@@ -34,11 +31,7 @@ const contents = ["SELECT hex(substr(a, -4)) FROM t", "SELECT a FROM sales", "SE
 const nextForwardId = ForwardIds.prototype.next;
 const logRecord = ReceiptTable.prototype.logged;
 
-export class GuestRun {
-  readonly #sim: Simulation;
-  readonly #rng: Rng;
-  readonly #inspector: Inspector;
-  readonly #fleet: Fleet;
+export class GuestRun extends FleetRun {
   readonly #secrets = new Map<string, string>();
   /** The name of each honest guest's token. */
   readonly #tokens = new Map<SimulatedNode, string>();
@@ -49,15 +42,9 @@ export class GuestRun {
   #lastSale = 0;
   #lastForwardId = 0n;
   #lastReceiptId = 0n;
-  entries = 0;
 
   constructor(sim: Simulation, inspector: Inspector) {
-    this.#sim = sim;
-    this.#rng = sim.rng("guests");
-    this.#inspector = inspector;
-    this.#fleet = new Fleet(sim, this.#rng);
-    this.#fleet.network.addHost("liar");
-    sim.forbidsThreadFailures = true;
+    super("guests", sim, inspector);
     const seen = (id: bigint): bigint => {
       if (/^n\d/.test(sim.running?.name ?? "")) this.#lastForwardId = id;
       return id;
@@ -78,87 +65,68 @@ export class GuestRun {
     };
   }
 
-  get operations(): number {
-    return this.#fleet.requests;
-  }
-
-  async live(): Promise<void> {
-    check(await this.#sim.play(() => this.#play(), runMsMax), "every episode ends", `not after ${runMsMax} ms`);
-  }
-
-  close(): void {
+  override close(): void {
     ForwardIds.prototype.next = nextForwardId;
     ReceiptTable.prototype.logged = logRecord;
-    this.#fleet.close();
+    super.close();
   }
 
-  async #play(): Promise<void> {
+  protected async play(): Promise<void> {
     await this.#setUp();
-    const faults = Object.entries({
-      crashes: () => this.#whileSelling(() => this.#crash()),
-      partitions: () => this.#whileSelling(() => this.#partition()),
-      absence: () => this.#whileSelling(() => this.#stayAway()),
-      "new tokens": () => this.#whileSelling(() => this.#renewTokens()),
-      withdrawal: () => this.#withdraw(this.#rng.pick(this.#fleet.guests)),
+    const faults = this.draw(rounds, {
+      absence: () => this.whileBusy(() => this.#stayAway()),
+      "new tokens": () => this.whileBusy(() => this.#renewTokens()),
+      withdrawal: () => this.#withdraw(this.rng.pick(this.fleet.guests)),
       load: () => this.#loadBackup(),
       "older disks": () => this.#restoreDisks(),
-      "thin link": () => playThinLink(this.#fleet, this.#rng),
+      "thin link": () => playThinLink(this.fleet, this.rng),
     });
     const lying = Object.entries(lies).map(([name, lie]) => [name, () => this.#endure(name, lie)] as const);
-    const rng = this.#rng;
-    const episodes = [...rng.shuffled(faults).slice(0, rounds), ...rng.shuffled(lying).slice(0, rounds)];
+    const rng = this.rng;
+    const episodes = [...Object.entries(faults), ...rng.shuffled(lying).slice(0, rounds)];
     const finale = Object.entries({
       "failing cards": () => this.#failCards(),
       "clean restarts": () => this.#restartCleanly(),
       "withdrawal after a write": () => this.#withdrawAfterWrite(),
     });
-    for (const [name, play] of [...rng.shuffled(episodes), ...finale]) {
-      this.#sim.line("sim", `episode: ${name}`);
-      await play();
-      await this.#compare();
-      this.#sim.coverage.hit(`guests: ${name}`);
-    }
+    await this.playEach([...rng.shuffled(episodes), ...finale]);
   }
 
   async #setUp(): Promise<void> {
-    const fleet = this.#fleet;
-    for (const hub of fleet.hubs) {
-      hub.start();
-      await fleet.reachLeader([hub]);
-    }
-    await fleet.fetch(fleet.leader, "/db/execute", schema);
-    await fleet.fetch(fleet.leader, "/databases/shop", {});
-    await fleet.fetch(fleet.leader, "/db/execute?db=shop", ["CREATE TABLE scratch (a)"]);
+    const fleet = this.fleet;
+    await fleet.startHubs();
+    await fleet.atHub("/db/execute", schema);
+    await fleet.atHub("/databases/shop", {});
+    await fleet.atHub("/db/execute?db=shop", ["CREATE TABLE scratch (a)"]);
     for (const [name, terms] of Object.entries(liarTokens))
       this.#secrets.set(name, await fleet.createToken(name, terms));
     for (const guest of fleet.guests) {
       await this.#giveToken(guest);
       guest.start();
     }
-    await this.#compare();
+    await this.compare();
   }
 
   async #giveToken(guest: SimulatedNode): Promise<void> {
-    const name = `${guest.name}-${this.#fleet.requests}`;
-    const terms = this.#rng.pick([{}, { tables: { "*": ["read"], sales: ["read", "insert"] } }]);
-    guest.disk.put(tokenFile, Buffer.from(await this.#fleet.createToken(name, terms)));
-    guest.disk.setModified(tokenFile, this.#sim.nowMs);
+    const name = `${guest.name}-${this.fleet.requests}`;
+    const terms = this.rng.pick([{}, { tables: { "*": ["read"], sales: ["read", "insert"] } }]);
+    await this.fleet.giveToken(guest, name, terms);
     this.#tokens.set(guest, name);
   }
 
   /** Inserts a row in one of the ways that a client can, and returns whether that was acknowledged. */
   async #sell(node: SimulatedNode): Promise<boolean> {
-    const fleet = this.#fleet;
+    const fleet = this.fleet;
     const sale = ++this.#lastSale;
-    const startMs = this.#sim.nowMs;
-    const reply = await this.#rng.pick([
+    const startMs = this.sim.nowMs;
+    const reply = await this.rng.pick([
       ...waysToSell(fleet, node, sale),
       () => (this.#isMeasuringLog ? fleet.send(node, "/db/execute", [saleSql(sale)]) : this.#transact(node, sale)),
     ])();
-    this.#sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
+    this.sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
     if (!isSuccess(reply)) return false;
     this.#acknowledged.push(sale);
-    if (fleet.guests.includes(node) && this.#sim.nowMs - startMs < ownWriteMsMax) {
+    if (fleet.guests.includes(node) && this.sim.nowMs - startMs < ownWriteMsMax) {
       const read = await fleet.send(node, "/db/query?level=none", [`SELECT a FROM sales WHERE a = ${sale}`]);
       check(!isSuccess(read) || textOf(read).includes("values"), "a guest reads its own writes", `sale ${sale}`);
     }
@@ -167,56 +135,21 @@ export class GuestRun {
 
   async #transact(node: SimulatedNode, sale: number): Promise<HttpReply> {
     this.#openTransactions++;
-    const reply = await sellInTransaction(this.#fleet, node, sale);
+    const reply = await sellInTransaction(this.fleet, node, sale);
     this.#openTransactions--;
     return reply;
   }
 
-  #whileSelling(work: () => Promise<void>): Promise<void> {
-    const steps = this.#fleet.guests.map((guest) => async () => {
+  protected whileBusy(work: () => Promise<void>): Promise<void> {
+    const steps = this.fleet.guests.map((guest) => async () => {
       await this.#sell(guest);
-      await this.#sim.sleep(this.#rng.wait(300));
+      await this.sim.sleep(this.rng.wait(300));
     });
-    return this.#fleet.during(work, steps);
-  }
-
-  async #crash(): Promise<void> {
-    const fleet = this.#fleet;
-    const rng = this.#rng;
-    for (let left = 3; left > 0; left--) {
-      await this.#sim.sleep(rng.wait(3000));
-      const node = rng.pick([fleet.leader, rng.pick(fleet.hubs), rng.pick(fleet.guests)]);
-      await this.#duringSale(() => (rng.chance(0.5) ? node.kill() : node.powerOff()));
-      node.start();
-    }
-  }
-
-  async #partition(): Promise<void> {
-    const { network, hubs, guests } = this.#fleet;
-    const rng = this.#rng;
-    for (let left = 3; left > 0; left--) {
-      const { name } = rng.pick([this.#fleet.leader, ...hubs, ...guests]);
-      await this.#duringSale(() => {
-        for (const other of hubs) network.block(other.name, name);
-        if (rng.chance(0.5)) for (const other of hubs) network.block(name, other.name);
-        network.cutOne();
-      });
-      if (rng.chance(0.2)) network.forgetConnections("far");
-      network.heal();
-      await this.#sim.sleep(rng.wait(3000));
-    }
-  }
-
-  /** Causes a fault while a write is in flight, and lets it last for a while. */
-  async #duringSale(fault: () => void): Promise<void> {
-    void this.#sell(this.#fleet.guests[0]);
-    await this.#sim.sleep(5 * this.#rng.random());
-    fault();
-    await this.#sim.sleep(100 + this.#rng.wait(4000));
+    return this.fleet.during(work, steps);
   }
 
   async #stayAway(): Promise<void> {
-    const guest = this.#rng.pick(this.#fleet.guests);
+    const guest = this.rng.pick(this.fleet.guests);
     guest.powerOff();
     await this.#churn(12);
     guest.start();
@@ -224,71 +157,68 @@ export class GuestRun {
   }
 
   async #renewTokens(): Promise<void> {
-    for (const guest of this.#fleet.guests) await this.#giveToken(guest);
-    await this.#sim.sleep(15_000);
+    for (const guest of this.fleet.guests) await this.#giveToken(guest);
+    await this.sim.sleep(15_000);
   }
 
   /** A write makes the guest's hub check its tokens, so the withdrawal finds a cache that is still fresh. */
   async #withdrawAfterWrite(): Promise<void> {
-    const [near] = this.#fleet.guests;
+    const [near] = this.fleet.guests;
     await this.#sell(near);
     await this.#withdraw(near);
   }
 
   async #withdraw(guest: SimulatedNode): Promise<void> {
-    const fleet = this.#fleet;
+    const fleet = this.fleet;
     const count = () => fleet.value(guest, "SELECT count(*) FROM sales");
     const before = await count();
-    await fleet.fetch(fleet.leader, `/tokens/${this.#tokens.get(guest)}`, null, { method: "DELETE" });
+    await fleet.atHub(`/tokens/${this.#tokens.get(guest)}`, null, "DELETE");
     for (const node of [fleet.leader, ...fleet.guests])
       check((await this.#sell(node)) === (node !== guest), "a withdrawal cuts off one guest", node.name);
-    await this.#sim.sleep(3000);
+    await this.sim.sleep(3000);
     check((await count()) === before, "a withdrawal cuts off one guest", `${guest.name} has got later rows`);
     await this.#giveToken(guest);
   }
 
   async #loadBackup(): Promise<void> {
-    const fleet = this.#fleet;
-    const backup = await fleet.send(fleet.leader, "/db/backup", null);
+    const fleet = this.fleet;
+    const backup = await fleet.backUp("");
     await this.#sellInVain();
-    await fleet.fetch(fleet.leader, "/db/load", backup.type === "answer" ? backup.body : null);
+    await fleet.atHub("/db/load", backup);
   }
 
   async #restoreDisks(): Promise<void> {
-    const fleet = this.#fleet;
-    const images = new Map(fleet.hubs.map((hub) => [hub, hub.disk.clone()]));
-    if (this.#rng.chance(0.5)) await this.#crash();
+    const fleet = this.fleet;
+    const restoreHub = this.faults.imageHub();
+    if (this.rng.chance(0.5)) await this.faults.crashHub();
     await this.#sellInVain();
     // While the guests are away, the hub may reuse their terms and indexes.
-    const absent = fleet.guests.filter(() => this.#rng.chance(0.5));
-    for (const node of [...absent, ...fleet.hubs]) node.powerOff();
-    for (const [hub, image] of images) {
-      hub.restore(image);
-      hub.start();
-    }
+    const absent = fleet.guests.filter(() => this.rng.chance(0.5));
+    for (const guest of absent) guest.powerOff();
+    restoreHub();
     await fleet.reachLeader(fleet.hubs);
-    for (let left = this.#rng.pick([0, 40]); left > 0; left--) await this.#sell(fleet.leader);
+    for (let left = this.rng.pick([0, 40]); left > 0; left--) await this.#sell(fleet.leader);
     for (const guest of absent) guest.start();
   }
 
   async #failCards(): Promise<void> {
-    const fleet = this.#fleet;
-    const rng = this.#rng;
+    const fleet = this.fleet;
+    const rng = this.rng;
     const [hub, ...others] = fleet.hubs;
     const image = hub.disk.clone();
     for (let left = 10; left > 0; left--)
       await fleet.fetch(hub, "/db/execute", [`UPDATE t SET a = randomblob(4000) WHERE rowid = ${left}`]);
     await this.#sellInVain();
     if (others.length === 0) {
-      failCard(this.#sim, rng, hub);
-      startChecked(hub, image, this.#inspector.hasher);
+      failCard(this.sim, rng, hub);
+      startChecked(hub, image, this.inspector.hasher);
     }
     // A guest's second failure may come in the middle of its repair.
     for (const guest of rng.shuffled([...fleet.guests, ...fleet.guests])) {
       if (rng.chance(0.3)) await fleet.send(guest, "/snapshot", []);
-      failCard(this.#sim, rng, guest);
+      failCard(this.sim, rng, guest);
       guest.start();
-      await this.#sim.sleep(rng.wait(1000));
+      await this.sim.sleep(rng.wait(1000));
       const read = textOf(await fleet.send(guest, "/db/query?level=none", contents));
       check(!read.includes("no such table"), "an empty database is never served as the copy", guest.name);
     }
@@ -296,10 +226,10 @@ export class GuestRun {
 
   /** The guests and a follower miss a few writes, and meanwhile all other nodes restart. */
   async #restartCleanly(): Promise<void> {
-    const fleet = this.#fleet;
-    const rng = this.#rng;
+    const fleet = this.fleet;
+    const rng = this.rng;
     await this.#sell(fleet.leader);
-    await this.#compare();
+    await this.compare();
     const absent = [...fleet.guests, ...fleet.hubs.filter((hub) => hub !== fleet.leader).slice(0, 1)];
     const others = fleet.hubs.filter((hub) => !absent.includes(hub));
     for (const node of absent) await fleet.stopCleanly(node);
@@ -314,23 +244,23 @@ export class GuestRun {
       await fleet.reachLeader(others);
     }
     for (const node of absent) node.start();
-    await this.#compare();
+    await this.compare();
     check(fleet.fetchers.length === 0, "a clean restart costs no snapshot", `${fleet.fetchers} fetched one`);
   }
 
   /** Makes writes that the hub is going to lose. */
   async #sellInVain(): Promise<void> {
-    await this.#whileSelling(() => this.#sim.sleep(2000));
-    await this.#compare();
+    await this.whileBusy(() => this.sim.sleep(2000));
+    await this.compare();
   }
 
   async #churn(writes: number): Promise<void> {
-    const fleet = this.#fleet;
+    const fleet = this.fleet;
     this.#isMeasuringLog = true;
     await fleet.until("every transaction ends", async () => this.#openTransactions === 0);
     for (let left = writes; left > 0; left--) {
-      await fleet.fetch(fleet.leader, "/db/execute", ["UPDATE t SET a = randomblob(4000)"]);
-      await this.#sim.sleep(400);
+      await fleet.atHub("/db/execute", ["UPDATE t SET a = randomblob(4000)"]);
+      await this.sim.sleep(400);
       for (const hub of fleet.hubs) {
         const { logBytes } = fleet.machineOf(hub);
         check(
@@ -344,20 +274,12 @@ export class GuestRun {
   }
 
   async #endure(name: string, lie: (stage: Stage) => Promise<void>): Promise<void> {
-    const fleet = this.#fleet;
-    const sim = this.#sim;
+    const fleet = this.fleet;
+    const sim = this.sim;
     const { term, network } = fleet;
-    const place = { host: "liar", main: new Thread(sim, "liar/main", (error) => sim.fail(error)) };
-    const connect: Stage["connect"] = async (token) => {
-      const secret = present(this.#secrets.get(token), "the token exists");
-      const liar = new Liar(network.dialHubOf(place), this.#inspector.hasher, this.#rng.pick(fleet.hubs).name, secret);
-      await liar.greeted;
-      return liar;
-    };
     const stage = {
       fleet,
       rng: sim.rng(name),
-      connect,
       lastForwardId: () => this.#lastForwardId,
       lastReceiptId: () => this.#lastReceiptId,
       churn: () => this.#churn(24),
@@ -370,8 +292,10 @@ export class GuestRun {
       check(isInTime, "no guest delays a commit", `${sim.nowMs - startMs} ms at ${hub.name}`);
       await sim.sleep(400);
     });
-    await this.#whileSelling(() => fleet.during(() => lie(stage), probes));
-    network.ended(place, false);
+    await this.withLiar((connectWith) => {
+      const connect: Stage["connect"] = (token) => connectWith(present(this.#secrets.get(token), "the token exists"));
+      return this.whileBusy(() => fleet.during(() => lie({ ...stage, connect }), probes));
+    });
     check(fleet.term === term, "no guest changes a term", `from ${term} to ${fleet.term}`);
     check(network.unsentMost <= unsentBytesMax, "guests take bounded memory", `${network.unsentMost} unsent bytes`);
     check(
@@ -381,8 +305,8 @@ export class GuestRun {
     );
   }
 
-  async #compare(): Promise<void> {
-    const fleet = this.#fleet;
+  protected async compare(): Promise<void> {
+    const fleet = this.fleet;
     const nodes = [...fleet.hubs, ...fleet.guests];
     await fleet.reachLeader(nodes);
     await fleet.until("honest guests end up equal to the hub", async () => {
@@ -397,6 +321,5 @@ export class GuestRun {
     check(lost.length === 0, "no acknowledged write is lost", `sales ${lost}`);
     const repeated = sales.filter((sale, at) => sales.indexOf(sale) !== at);
     check(repeated.length === 0, "no write happens twice", `sales ${repeated}`);
-    this.entries = fleet.machineOf(fleet.leader).commitIndex;
   }
 }

@@ -4,21 +4,18 @@
  */
 import { constants, gunzipSync } from "node:zlib";
 import { present } from "../../../src/core/base/mod.ts";
-import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
 import { check } from "../edge/edge-checks.ts";
 import { failCard } from "../edge/failing-card.ts";
 import type { SimulatedNode } from "../harness/simulated-node.ts";
 import type { Simulation } from "../harness/simulation.ts";
-import { Thread } from "../harness/thread.ts";
 import { textOf } from "../sql/cluster.ts";
-import { Fleet, isSuccess, tokenFile } from "./fleet.ts";
-import { Liar } from "./liar.ts";
+import { isSuccess } from "./fleet.ts";
+import { FleetRun } from "./fleet-run.ts";
 import { liarTokens, type TenantStage, tenantLies } from "./lies.ts";
 import { ownWriteMsMax, sellInTransaction, waysToSell } from "./selling.ts";
 import { filesIn, parseState, secretOf, secretsIn, stateSql, Tenant, type TenantState, templateSql } from "./tenant.ts";
 
-const runMsMax = 3_600_000;
 const episodeCount = 6;
 /** Databases without guests. The liar's generated calls name `shop`. */
 const bystanders = ["", "db=shop"] as const;
@@ -28,46 +25,22 @@ interface Device {
   tenant: Tenant;
 }
 
-export class TenantRun {
-  readonly #sim: Simulation;
-  readonly #rng: Rng;
-  readonly #inspector: Inspector;
-  readonly #fleet: Fleet;
+export class TenantRun extends FleetRun {
   readonly #devices: Device[] = [];
   readonly #liarSecrets = new Map<string, string>();
   #tenantCount = 0;
   #lastSale = 0;
-  entries = 0;
 
   constructor(sim: Simulation, inspector: Inspector) {
-    this.#sim = sim;
-    this.#rng = sim.rng("tenants");
-    this.#inspector = inspector;
-    this.#fleet = new Fleet(sim, this.#rng);
-    this.#fleet.network.addHost("liar");
-    sim.forbidsThreadFailures = true;
+    super("guests of one database", sim, inspector);
   }
 
-  get operations(): number {
-    return this.#fleet.requests;
-  }
-
-  async live(): Promise<void> {
-    check(await this.#sim.play(() => this.#play(), runMsMax), "every episode ends", `not after ${runMsMax} ms`);
-  }
-
-  close(): void {
-    this.#fleet.close();
-  }
-
-  async #play(): Promise<void> {
+  protected async play(): Promise<void> {
     await this.#setUp();
-    const episodes = Object.entries({
-      "power cuts": () => this.#whileSelling(() => this.#cutPower()),
-      "full disk": () => this.#whileSelling(() => this.#fillDisk()),
-      failovers: () => this.#whileSelling(() => this.#failOver()),
-      renames: () => this.#whileSelling(() => this.#swapNames()),
-      "large writes": () => this.#whileSelling(() => this.#writeMuch()),
+    const episodes = this.draw(episodeCount, {
+      "full disk": () => this.whileBusy(() => this.#fillDisk()),
+      renames: () => this.whileBusy(() => this.#swapNames()),
+      "large writes": () => this.whileBusy(() => this.#writeMuch()),
       "failing card": () => this.#failCard(),
       "restored device": () => this.#restoreDevice(),
       "cloned device": () => this.#cloneDevice(),
@@ -76,30 +49,21 @@ export class TenantRun {
       load: () => this.#load(),
       drop: () => this.#drop(),
       reassignment: async () => this.#reassign(this.#anyDevice, await this.#createTenant()),
-      liar: () => this.#whileSelling(() => this.#endureLiar()),
+      liar: () => this.whileBusy(() => this.#endureLiar()),
     });
-    for (const [name, play] of this.#rng.shuffled(episodes).slice(0, episodeCount)) {
-      this.#sim.line("sim", `episode: ${name}`);
-      await play();
-      await this.#compare();
-      this.#sim.coverage.hit(`guests of one database: ${name}`);
-    }
+    await this.playEach(Object.entries(episodes));
   }
 
   get #anyDevice(): Device {
-    return present(this.#rng.shuffled(this.#devices)[0], "there are two devices");
-  }
-
-  #atHub(target: string, content: object | null, method?: "DELETE" | "PATCH"): Promise<string> {
-    return this.#fleet.fetch(this.#fleet.leader, target, content, method === undefined ? {} : { method });
+    return present(this.rng.shuffled(this.#devices)[0], "there are two devices");
   }
 
   async #setUp(): Promise<void> {
-    const fleet = this.#fleet;
-    await this.#startHubs();
-    await this.#atHub("/databases/template", {});
-    for (const choice of ["", "db=template"]) await this.#atHub(`/db/execute?${choice}`, templateSql);
-    await this.#atHub("/db/execute", [`INSERT INTO owner VALUES ('${secretOf("default")}')`]);
+    const fleet = this.fleet;
+    await this.fleet.startHubs();
+    await this.fleet.atHub("/databases/template", {});
+    for (const choice of ["", "db=template"]) await this.fleet.atHub(`/db/execute?${choice}`, templateSql);
+    await this.fleet.atHub("/db/execute", [`INSERT INTO owner VALUES ('${secretOf("default")}')`]);
     await this.#createTenant("shop");
     await this.#createTenant("thief");
     for (const [name, terms] of Object.entries(liarTokens))
@@ -110,41 +74,32 @@ export class TenantRun {
       await this.#giveToken(device);
       node.start();
     }
-    await this.#compare();
+    await this.compare();
     // The last device to get its copy has not saved a commit mark yet.
-    if (this.#sim.rng("early reassignment").chance(0.25))
+    if (this.sim.rng("early reassignment").chance(0.25))
       for (const device of this.#devices) await this.#reassign(device, await this.#createTenant());
-    await this.#compare();
-  }
-
-  async #startHubs(): Promise<void> {
-    for (const hub of this.#fleet.hubs) {
-      hub.start();
-      await this.#fleet.reachLeader([hub]);
-    }
+    await this.compare();
   }
 
   async #createTenant(name = `tenant${++this.#tenantCount}`): Promise<Tenant> {
     const secret = secretOf(name);
-    await this.#atHub(`/databases/${name}?from=template`, {});
-    await this.#atHub(`/db/execute?db=${name}`, [
+    await this.fleet.atHub(`/databases/${name}?from=template`, {});
+    await this.fleet.atHub(`/db/execute?db=${name}`, [
       `INSERT INTO owner VALUES ('${secret}')`,
       `INSERT INTO t VALUES ('${secret}')`,
     ]);
     return new Tenant(name);
   }
 
-  async #giveToken({ node, tenant }: Device): Promise<void> {
-    const secret = await this.#fleet.createToken(`${node.name}-${this.#fleet.requests}`, { db: tenant.name });
-    node.disk.put(tokenFile, Buffer.from(secret));
-    node.disk.setModified(tokenFile, this.#sim.nowMs);
+  #giveToken({ node, tenant }: Device): Promise<void> {
+    return this.fleet.giveToken(node, `${node.name}-${this.fleet.requests}`, { db: tenant.name });
   }
 
   // Clients
 
   /** Returns what a device serves, or null if it refuses. */
   async #read({ node, tenant }: Device, level = "none"): Promise<TenantState | null> {
-    const reply = await this.#fleet.send(node, `/db/query?level=${level}`, [stateSql]);
+    const reply = await this.fleet.send(node, `/db/query?level=${level}`, [stateSql]);
     check(!textOf(reply).includes("no such table"), "an empty database is never served as the copy", node.name);
     if (!isSuccess(reply)) return null;
     const state = parseState(JSON.parse(textOf(reply)).results[0].values[0][0], node.name);
@@ -158,21 +113,18 @@ export class TenantRun {
   }
 
   async #sell(device: Device): Promise<void> {
-    const fleet = this.#fleet;
+    const fleet = this.fleet;
     const { node, tenant } = device;
     const sale = ++this.#lastSale;
-    const startMs = this.#sim.nowMs;
+    const startMs = this.sim.nowMs;
     const { process } = node;
     tenant.sent(sale);
-    const reply = await this.#rng.pick([
-      ...waysToSell(fleet, node, sale),
-      () => sellInTransaction(fleet, node, sale),
-    ])();
-    this.#sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
+    const reply = await this.rng.pick([...waysToSell(fleet, node, sale), () => sellInTransaction(fleet, node, sale)])();
+    this.sim.line(node.name, `sale ${sale}: ${textOf(reply).slice(0, 160)}`);
     check(!textOf(reply).includes("not authorized"), "a valid token is never refused", `sale ${sale}`);
     if (!isSuccess(reply)) return;
     tenant.acknowledged(sale);
-    const isPrompt = this.#sim.nowMs - startMs < ownWriteMsMax && node.process === process;
+    const isPrompt = this.sim.nowMs - startMs < ownWriteMsMax && node.process === process;
     const state = await this.#read(device, isPrompt ? "none" : "linearizable");
     check(state?.sales.includes(sale) !== false, "a guest reads its own writes", `sale ${sale}`);
   }
@@ -183,7 +135,7 @@ export class TenantRun {
     const sale = ++this.#lastSale;
     tenant.sent(sale);
     const sql = `INSERT INTO sales SELECT ${sale} FROM owner WHERE a = '${secretOf(tenant.owner)}' RETURNING a`;
-    const reply = await this.#fleet.send(this.#fleet.leader, `/db/request?db=${tenant.name}`, [sql]);
+    const reply = await this.fleet.send(this.fleet.leader, `/db/request?db=${tenant.name}`, [sql]);
     // The name may have passed to another tenant.
     if (!isSuccess(reply) || !textOf(reply).includes(`[[${sale}]]`)) return;
     tenant.acknowledged(sale);
@@ -201,14 +153,14 @@ export class TenantRun {
         check(process !== last.process || count >= last.count, "a copy never goes back", `${name} to ${count} sales`);
         last = { process, count };
       }
-      await this.#sim.sleep(this.#rng.wait(200));
+      await this.sim.sleep(this.rng.wait(200));
     };
   }
 
-  #whileSelling(work: () => Promise<void>): Promise<void> {
+  protected whileBusy(work: () => Promise<void>): Promise<void> {
     const paced = (msMax: number, step: () => Promise<unknown>) => async () => {
       await step();
-      await this.#sim.sleep(20 + this.#rng.wait(msMax));
+      await this.sim.sleep(20 + this.rng.wait(msMax));
     };
     const steps = this.#devices.flatMap((device) => [
       paced(500, () => this.#sell(device)),
@@ -216,60 +168,27 @@ export class TenantRun {
       this.#readerOf(device),
     ]);
     const others = paced(500, () =>
-      this.#fleet.send(this.#fleet.leader, `/db/execute?${this.#rng.pick(bystanders)}`, [
+      this.fleet.send(this.fleet.leader, `/db/execute?${this.rng.pick(bystanders)}`, [
         `INSERT INTO sales VALUES (${++this.#lastSale})`,
       ]),
     );
-    return this.#fleet.during(work, [...steps, others]);
+    return this.fleet.during(work, [...steps, others]);
   }
 
   /** Makes writes that somebody is going to lose. */
   async #sellInVain(): Promise<void> {
-    await this.#whileSelling(() => this.#sim.sleep(2000));
-    await this.#compare();
+    await this.whileBusy(() => this.sim.sleep(2000));
+    await this.compare();
   }
 
   // Episodes
 
-  /** Cuts the power of a device in the middle of one of its next disk accesses, or after a while. */
-  async #interrupt(node: SimulatedNode, callsMax: number): Promise<void> {
-    const { faults } = present(node.process, "the device runs");
-    faults.callsUntilStop = this.#rng.below(callsMax);
-    faults.stopLosesPower = this.#rng.chance(0.8);
-    for (let left = 30; left > 0 && node.isUp; left--) await this.#sim.sleep(200);
-    if (node.isUp) node.powerOff();
-    await this.#sim.sleep(this.#rng.wait(3000));
-    node.start();
-  }
-
-  async #cutPower(): Promise<void> {
-    for (let left = 4; left > 0; left--) {
-      await this.#sim.sleep(this.#rng.wait(2000));
-      await this.#interrupt(this.#anyDevice.node, 60);
-    }
-  }
-
   async #fillDisk(): Promise<void> {
     const { node, tenant } = this.#anyDevice;
-    node.disk.roomBytes = node.disk.usedBytes() + this.#rng.below(this.#rng.pick([1_000, 100_000]));
+    node.disk.roomBytes = node.disk.usedBytes() + this.rng.below(this.rng.pick([1_000, 100_000]));
     await this.#grow(tenant, 600_000);
-    await this.#sim.sleep(5000 + this.#rng.wait(10_000));
+    await this.sim.sleep(5000 + this.rng.wait(10_000));
     node.disk.roomBytes = Number.POSITIVE_INFINITY;
-  }
-
-  async #failOver(): Promise<void> {
-    const { network, hubs } = this.#fleet;
-    for (let left = 3; left > 0; left--) {
-      await this.#sim.sleep(this.#rng.wait(3000));
-      const node = this.#rng.pick([this.#fleet.leader, this.#rng.pick(hubs)]);
-      const isCutOff = this.#rng.chance(0.5);
-      if (isCutOff) for (const { name } of hubs) network.block(name, node.name);
-      else node.powerOff();
-      network.cutOne();
-      await this.#sim.sleep(100 + this.#rng.wait(4000));
-      if (isCutOff) network.heal();
-      else node.start();
-    }
   }
 
   /** Each tenant ends up with the name of the other. */
@@ -282,15 +201,15 @@ export class TenantRun {
       [first, second.name],
     ] as const;
     for (const [tenant, name] of steps) {
-      await this.#sim.sleep(this.#rng.pick([0, this.#rng.wait(3000)]));
-      await this.#atHub(`/databases/${tenant.name}`, { name }, "PATCH");
+      await this.sim.sleep(this.rng.pick([0, this.rng.wait(3000)]));
+      await this.fleet.atHub(`/databases/${tenant.name}`, { name }, "PATCH");
       tenant.name = name;
     }
-    await this.#sim.sleep(3000);
+    await this.sim.sleep(3000);
   }
 
   async #grow({ name }: Tenant, bytes: number): Promise<void> {
-    await this.#atHub(`/db/execute?db=${name}`, [
+    await this.fleet.atHub(`/db/execute?db=${name}`, [
       `UPDATE t SET a = printf('%.${bytes}c', char(97 + abs(random()) % 26))`,
     ]);
   }
@@ -299,16 +218,16 @@ export class TenantRun {
   async #writeMuch(): Promise<void> {
     const { tenant } = this.#anyDevice;
     await this.#grow(tenant, 2_500_000);
-    await this.#sim.sleep(this.#rng.wait(3000));
+    await this.sim.sleep(this.rng.wait(3000));
     await this.#grow(tenant, 10);
-    await this.#atHub(`/db/execute?db=${tenant.name}`, ["VACUUM"]);
-    await this.#sim.sleep(this.#rng.wait(3000));
+    await this.fleet.atHub(`/db/execute?db=${tenant.name}`, ["VACUUM"]);
+    await this.sim.sleep(this.rng.wait(3000));
   }
 
   async #failCard(): Promise<void> {
     const { node } = this.#anyDevice;
     await this.#sellInVain();
-    failCard(this.#sim, this.#rng, node);
+    failCard(this.sim, this.rng, node);
     node.start();
   }
 
@@ -319,68 +238,57 @@ export class TenantRun {
     node.powerOff();
     node.restore(image);
     node.start();
-    await this.#whileSelling(() => this.#sim.sleep(3000));
+    await this.whileBusy(() => this.sim.sleep(3000));
   }
 
   /** One device gets an image of the other's disk, with its token. It is then set up for its own tenant again. */
   async #cloneDevice(): Promise<void> {
-    const [original, clone] = this.#rng.shuffled(this.#devices) as [Device, Device];
+    const [original, clone] = this.rng.shuffled(this.#devices) as [Device, Device];
     const { tenant } = clone;
     clone.node.powerOff();
     clone.node.restore(original.node.disk.clone());
     clone.tenant = original.tenant;
     clone.node.start();
     // With two guests, a node may already know the states of the tenant when one of them connects again.
-    await this.#whileSelling(() => this.#failOver());
-    await this.#compare();
+    await this.whileBusy(() => this.faults.failOver());
+    await this.compare();
     await this.#reassign(clone, tenant);
   }
 
   async #restoreDisks(): Promise<void> {
-    const { hubs } = this.#fleet;
-    const images = new Map(hubs.map((hub) => [hub, hub.disk.clone()]));
+    const restoreHub = this.faults.imageHub();
     await this.#sellInVain();
-    for (const hub of hubs) hub.powerOff();
-    for (const [hub, image] of images) {
-      hub.restore(image);
-      hub.start();
-    }
-  }
-
-  async #backUp(choice: string): Promise<Uint8Array> {
-    const reply = await this.#fleet.send(this.#fleet.leader, `/db/backup?${choice}`, null);
-    check(reply.type === "answer" && reply.status === 200, "a healthy hub serves every request", "a backup");
-    return reply.type === "answer" ? reply.body : new Uint8Array(0);
+    restoreHub();
   }
 
   async #restoreBackup(): Promise<void> {
-    const backup = await this.#backUp("");
+    const backup = await this.fleet.backUp("");
     await this.#sellInVain();
     const before = await Promise.all(this.#devices.map((device) => this.#read(device)));
-    for (const hub of this.#fleet.hubs) {
+    for (const hub of this.fleet.hubs) {
       const key = hub.disk.bytes("cluster.key");
       hub.powerOff();
       hub.wipe();
       hub.disk.put("cluster.key", key);
     }
-    await this.#startHubs();
-    await this.#atHub("/db/load", backup);
-    await this.#compare();
+    await this.fleet.startHubs();
+    await this.fleet.atHub("/db/load", backup);
+    await this.compare();
     for (const [at, device] of this.#devices.entries()) {
       const { disk, name } = device.node;
       const lost = before[at]?.sales;
       if (lost?.length === (await this.#read(device))?.sales.length) continue;
       const path = "data/replaced.sqlite";
-      const saved = disk.exists(path) ? parseState(this.#inspector.valueIn(disk.bytes(path), stateSql), path) : null;
+      const saved = disk.exists(path) ? parseState(this.inspector.valueIn(disk.bytes(path), stateSql), path) : null;
       check(`${saved?.sales}` === `${lost}`, "a saved copy has the lost writes", name);
     }
   }
 
   async #load(): Promise<void> {
     const choice = `db=${this.#anyDevice.tenant.name}`;
-    const backup = await this.#backUp(choice);
+    const backup = await this.fleet.backUp(choice);
     await this.#sellInVain();
-    await this.#atHub(`/db/load?${choice}`, backup);
+    await this.fleet.atHub(`/db/load?${choice}`, backup);
   }
 
   /** A new tenant takes the name, but the device gets it only with a new token. */
@@ -388,12 +296,12 @@ export class TenantRun {
     const device = this.#anyDevice;
     const { name } = device.tenant;
     const before = await this.#read(device);
-    await this.#atHub(`/databases/${name}`, null, "DELETE");
+    await this.fleet.atHub(`/databases/${name}`, null, "DELETE");
     const successor = await this.#createTenant();
-    await this.#atHub(`/databases/${successor.name}`, { name }, "PATCH");
+    await this.fleet.atHub(`/databases/${successor.name}`, { name }, "PATCH");
     successor.name = name;
-    await this.#sim.sleep(this.#rng.wait(3000));
-    const reply = await this.#fleet.send(device.node, "/db/execute", ["INSERT INTO sales VALUES (0)"]);
+    await this.sim.sleep(this.rng.wait(3000));
+    const reply = await this.fleet.send(device.node, "/db/execute", ["INSERT INTO sales VALUES (0)"]);
     check(!isSuccess(reply), "no write reaches another tenant", `${device.node.name} writes after the drop`);
     const after = await this.#read(device);
     check(`${after?.sales}` === `${before?.sales}`, "a device keeps the copy of a dropped tenant", device.node.name);
@@ -407,21 +315,19 @@ export class TenantRun {
     await this.#giveToken({ node, tenant });
     const read = async (): Promise<void> => {
       await this.#read(device);
-      await this.#sim.sleep(50);
+      await this.sim.sleep(50);
     };
     const interrupt = async (): Promise<void> => {
-      for (let left = this.#rng.below(3); left > 0; left--) await this.#interrupt(node, 100);
+      for (let left = this.rng.below(3); left > 0; left--) await this.faults.interrupt(node);
     };
-    await this.#fleet.during(interrupt, [read]);
-    const isRefusing = async (): Promise<boolean> =>
-      textOf(await this.#fleet.send(node, "/db/query?level=none", [stateSql])).includes("for another database");
-    await this.#fleet.until("a device refuses a token for another database", isRefusing);
+    await this.fleet.during(interrupt, [read]);
+    await this.fleet.untilRefusing(node);
     node.powerOff();
-    for (const { name } of this.#fleet.hubs) this.#fleet.network.block(node.name, name);
+    for (const { name } of this.fleet.hubs) this.fleet.network.block(node.name, name);
     node.start();
-    await this.#fleet.until("a device refuses a token for another database", isRefusing);
+    await this.fleet.untilRefusing(node);
     node.powerOff();
-    this.#fleet.network.heal();
+    this.fleet.network.heal();
     const isKept = [...filesIn(node.disk, node.dir)].some((path) => secretsIn(node.disk.bytes(path)).length > 0);
     check(isKept, "a token never deletes a device's data", node.name);
     this.#checkFiles(device);
@@ -432,32 +338,23 @@ export class TenantRun {
   }
 
   async #endureLiar(): Promise<void> {
-    const fleet = this.#fleet;
-    const sim = this.#sim;
-    const place = { host: "liar", main: new Thread(sim, "liar/main", (error) => sim.fail(error)) };
+    const fleet = this.fleet;
+    const sim = this.sim;
     const heard = new Set<string>();
-    const connect: TenantStage["connect"] = async (token) => {
-      const secret = present(this.#liarSecrets.get(token), "the token exists");
-      const liar = new Liar(
-        fleet.network.dialHubOf(place),
-        this.#inspector.hasher,
-        this.#rng.pick(fleet.hubs).name,
-        secret,
-      );
-      liar.hears = (bytes) => {
-        for (const owner of secretsIn(expanded(bytes))) heard.add(owner);
-      };
-      await liar.greeted;
-      return liar;
+    const hears = (bytes: Uint8Array): void => {
+      for (const owner of secretsIn(expanded(bytes))) heard.add(owner);
     };
-    for (const [name, lie] of Object.entries(tenantLies)) await lie({ fleet, rng: sim.rng(name), connect });
-    fleet.network.ended(place, false);
+    await this.withLiar(async (connectWith) => {
+      const connect: TenantStage["connect"] = (token) =>
+        connectWith(present(this.#liarSecrets.get(token), "the token exists"), hears);
+      for (const [name, lie] of Object.entries(tenantLies)) await lie({ fleet, rng: sim.rng(name), connect });
+    });
     check(`${[...heard]}` === "thief", "a liar learns only of its own tenant", `it has heard of ${[...heard]}`);
     for (const choice of bystanders) {
       const sql =
         "SELECT (SELECT count(*) FROM guarded) + (SELECT count(*) FROM scratch) + (SELECT count(*) FROM trinket)";
       check(
-        (await this.#atHub(`/db/query?${choice}`, [sql])).includes("[[0]]"),
+        (await this.fleet.atHub(`/db/query?${choice}`, [sql])).includes("[[0]]"),
         "no write reaches another tenant",
         choice,
       );
@@ -466,8 +363,8 @@ export class TenantRun {
 
   // Checks
 
-  async #compare(): Promise<void> {
-    const fleet = this.#fleet;
+  protected async compare(): Promise<void> {
+    const fleet = this.fleet;
     await fleet.reachLeader(fleet.hubs);
     for (const device of this.#devices) {
       const { node, tenant } = device;
@@ -483,7 +380,6 @@ export class TenantRun {
       check(!isSuccess(integrity) || textOf(integrity).includes('"ok"'), "a copy is intact", textOf(integrity));
       this.#checkFiles(device);
     }
-    this.entries = fleet.machineOf(fleet.leader).commitIndex;
   }
 
   #checkFiles({ node, tenant }: Device): void {

@@ -4,78 +4,54 @@
  */
 import { present } from "../../../src/core/base/mod.ts";
 import { FileError } from "../../../src/core/ports/mod.ts";
-import type { Rng } from "../../support/rng.ts";
 import type { Inspector } from "../checks/inspector.ts";
 import { check } from "../edge/edge-checks.ts";
-import { Fleet, tokenFile } from "../guests/fleet.ts";
-import { Liar } from "../guests/liar.ts";
+import { FleetRun } from "../guests/fleet-run.ts";
 import { filesIn } from "../guests/tenant.ts";
 import { Embedded } from "../harness/embedded.ts";
-import type { SimulatedNode } from "../harness/simulated-node.ts";
 import type { Simulation } from "../harness/simulation.ts";
-import { Thread } from "../harness/thread.ts";
-import { textOf } from "../sql/cluster.ts";
 import { forgeMarks } from "./forged-marks.ts";
 import { Ledger, type SettledDevice, type Shop, shopSql } from "./ledger.ts";
 import { Till, type TillImage } from "./till.ts";
 
-const runMsMax = 3_600_000;
 const episodeCount = 6;
 const rowsSql =
   "SELECT json_array(json((SELECT json_group_array(a) FROM sales)), json((SELECT json_group_array(a) FROM receipts)))";
 
 const choiceOf = ({ name }: Shop): string => (name === null ? "" : `db=${name}`);
 
-export class OutboxRun {
-  readonly #sim: Simulation;
-  readonly #rng: Rng;
-  readonly #inspector: Inspector;
-  readonly #fleet: Fleet;
+export class OutboxRun extends FleetRun {
   readonly #embedded: Embedded;
   readonly #tills: readonly Till[];
   readonly #ledger = new Ledger();
   /** The databases that exist. */
   #shops: Shop[] = [{ name: null }];
   #nameCount = 0;
-  entries = 0;
 
   constructor(sim: Simulation, inspector: Inspector) {
-    this.#sim = sim;
-    this.#rng = sim.rng("outbox");
-    this.#inspector = inspector;
-    this.#fleet = new Fleet(sim, this.#rng);
-    this.#fleet.network.addHost("liar");
+    super("outbox", sim, inspector, ["outbox", "outbox", "rejected"]);
     this.#embedded = new Embedded(sim);
-    this.#tills = this.#fleet.guests.map((node) => new Till(node, this.#fleet, this.#embedded));
-    sim.forbidsThreadFailures = true;
+    this.#tills = this.fleet.guests.map((node) => new Till(node, this.fleet, this.#embedded));
   }
 
-  get operations(): number {
+  override get operations(): number {
     return this.#ledger.count;
   }
 
-  async live(): Promise<void> {
-    check(await this.#sim.play(() => this.#play(), runMsMax), "every episode ends", `not after ${runMsMax} ms`);
-  }
-
-  close(): void {
+  override close(): void {
     this.#embedded.close();
-    this.#fleet.close();
+    super.close();
   }
 
-  async #play(): Promise<void> {
+  protected async play(): Promise<void> {
     await this.#setUp();
-    const episodes = Object.entries({
-      "power cuts": () => this.#whileTending(() => this.#cutPower()),
-      "full device": () => this.#whileTending(() => this.#fillDevice()),
-      "I/O errors": () => this.#whileTending(() => this.#failAccesses()),
-      "hub crashes": () => this.#whileTending(() => this.#crashHub()),
-      failovers: () => this.#whileTending(() => this.#failOver()),
-      "lost answers": () => this.#whileTending(() => this.#loseAnswers()),
-      "full hub": () => this.#whileTending(() => this.#fillHub()),
-      "withdrawn token": () => this.#whileTending(() => this.#withdrawToken()),
-      "damaged copy": () => this.#whileTending(() => this.#damageCopy()),
-      liar: () => this.#whileTending(() => this.#endureLiar()),
+    const episodes = this.draw(episodeCount, {
+      "full device": () => this.whileBusy(() => this.#fillDevice()),
+      "I/O errors": () => this.whileBusy(() => this.#failAccesses()),
+      "full hub": () => this.whileBusy(() => this.#fillHub()),
+      "withdrawn token": () => this.whileBusy(() => this.#withdrawToken()),
+      "damaged copy": () => this.whileBusy(() => this.#damageCopy()),
+      liar: () => this.whileBusy(() => this.#endureLiar()),
       "restored device": () => this.#restoreDevice(),
       "cloned device": () => this.#cloneDevice(),
       "older disks": () => this.#restoreDisks(),
@@ -84,42 +60,26 @@ export class OutboxRun {
       drop: () => this.#drop(),
       reassignment: () => this.#reassign(),
     });
-    for (const [name, play] of this.#rng.shuffled(episodes).slice(0, episodeCount)) {
-      this.#sim.line("sim", `episode: ${name}`);
-      await play();
-      await this.#audit();
-      this.#sim.coverage.hit(`outbox: ${name}`);
-    }
+    await this.playEach(Object.entries(episodes));
     await this.#setGates(true);
     for (const till of this.#tills) await till.resendAll();
-    await this.#audit();
-  }
-
-  #anyOf<T>(all: readonly T[]): T {
-    return present(all[this.#rng.below(all.length)], "there is one to choose");
+    await this.compare();
   }
 
   get #tenants(): readonly Shop[] {
     return this.#shops.filter(({ name }) => name !== null);
   }
 
-  #atHub(target: string, content: object | null, method?: "DELETE" | "PATCH"): Promise<string> {
-    return this.#fleet.fetch(this.#fleet.leader, target, content, method === undefined ? {} : { method });
-  }
-
   async #setUp(): Promise<void> {
-    for (const hub of this.#fleet.hubs) {
-      hub.start();
-      await this.#fleet.reachLeader([hub]);
-    }
-    await this.#atHub("/db/execute", shopSql);
+    await this.fleet.startHubs();
+    await this.fleet.atHub("/db/execute", shopSql);
     await this.#createTenant();
     await this.#createTenant();
     for (const till of this.#tills) {
-      await this.#giveToken(till, this.#rng.chance(0.5) ? null : this.#anyOf(this.#tenants));
+      await this.#giveToken(till, this.rng.chance(0.5) ? null : this.anyOf(this.#tenants));
       till.node.start();
     }
-    await this.#audit();
+    await this.compare();
   }
 
   #newName(): string {
@@ -128,36 +88,30 @@ export class OutboxRun {
 
   async #createTenant(name = this.#newName()): Promise<Shop> {
     const shop = { name };
-    await this.#atHub(`/databases/${name}`, {});
-    await this.#atHub(`/db/execute?db=${name}`, shopSql);
+    await this.fleet.atHub(`/databases/${name}`, {});
+    await this.fleet.atHub(`/db/execute?db=${name}`, shopSql);
     this.#shops.push(shop);
     return shop;
   }
 
   async #giveToken(till: Till, only: Shop | null): Promise<void> {
     const token = this.#newName();
-    const secret = await this.#fleet.createToken(token, only === null ? {} : { db: only.name });
+    await this.fleet.giveToken(till.node, token, only === null ? {} : { db: only.name });
     till.only = only;
     till.token = token;
-    till.node.disk.put(tokenFile, Buffer.from(secret));
-    till.node.disk.setModified(tokenFile, this.#sim.nowMs);
   }
 
   // Clients
 
-  #pause(msMax: number): Promise<void> {
-    return this.#sim.sleep(10 + this.#rng.wait(msMax));
-  }
-
   #add(till: Till): Promise<void> {
-    const shop = till.only ?? this.#anyOf(this.#shops);
-    const write = this.#ledger.create(shop, this.#rng.pick(["sound", "sound", "sound", "sound", "picky", "doomed"]));
+    const shop = till.only ?? this.anyOf(this.#shops);
+    const write = this.#ledger.create(shop, this.rng.pick(["sound", "sound", "sound", "sound", "picky", "doomed"]));
     return till.add(write, till.only === null ? shop.name : null);
   }
 
   async #setGates(isOpen: boolean): Promise<void> {
     for (const shop of this.#shops)
-      await this.#fleet.send(this.#fleet.leader, `/db/execute?${choiceOf(shop)}`, [
+      await this.fleet.send(this.fleet.leader, `/db/execute?${choiceOf(shop)}`, [
         `UPDATE gate SET is_open = ${isOpen}`,
       ]);
   }
@@ -165,211 +119,125 @@ export class OutboxRun {
   /** Each device adds up to three writes at once, which then share a sync. */
   #whileAdding(work: () => Promise<void>, otherSteps: readonly (() => Promise<void>)[] = []): Promise<void> {
     const steps = this.#tills.map((till) => async () => {
-      await Promise.all(Array.from({ length: this.#rng.pick([1, 1, 2, 3]) }, () => this.#add(till)));
-      await this.#pause(1500);
+      await Promise.all(Array.from({ length: this.rng.pick([1, 1, 2, 3]) }, () => this.#add(till)));
+      await this.faults.pause(1500);
     });
-    return this.#fleet.during(work, [...steps, ...otherSteps]);
+    return this.fleet.during(work, [...steps, ...otherSteps]);
   }
 
   /** Also resends and forgets. This doesn't go with images of a device, because a write that two of them send again runs twice. */
-  #whileTending(work: () => Promise<void>): Promise<void> {
+  protected whileBusy(work: () => Promise<void>): Promise<void> {
     const steps = this.#tills.map((till) => async () => {
       await till.tend();
-      await this.#pause(2000);
+      await this.faults.pause(2000);
     });
     const moveGates = async (): Promise<void> => {
-      await this.#setGates(this.#rng.chance(0.5));
-      await this.#sim.sleep(2000);
+      await this.#setGates(this.rng.chance(0.5));
+      await this.sim.sleep(2000);
     };
     return this.#whileAdding(work, [...steps, moveGates]);
   }
 
   #addForAWhile(): Promise<void> {
-    return this.#whileAdding(() => this.#sim.sleep(this.#rng.within(500, 4000)));
-  }
-
-  // Faults
-
-  /** Batches still reach the hub. */
-  #blockAnswers({ node }: Till): void {
-    for (const { name } of this.#fleet.hubs) this.#fleet.network.block(name, node.name);
-  }
-
-  #disconnect(till: Till): void {
-    this.#blockAnswers(till);
-    for (const { name } of this.#fleet.hubs) this.#fleet.network.block(till.node.name, name);
-  }
-
-  /** Ends a process, if possible in the middle of one of its next accesses to a file with this word in its path. */
-  async #interrupt(
-    node: SimulatedNode,
-    file: string = this.#rng.pick(["outbox", "outbox", "rejected"]),
-  ): Promise<void> {
-    const { disk } = node;
-    const { faults } = present(node.process, "the node runs");
-    faults.stopLosesPower = this.#rng.chance(0.7);
-    disk.onChange = (what) => {
-      if (what.includes(file)) faults.callsUntilStop ??= this.#rng.below(8);
-    };
-    for (let left = 15; left > 0 && node.isUp; left--) await this.#sim.sleep(200);
-    disk.onChange = () => undefined;
-    if (node.isUp) node.powerOff();
-    await this.#pause(1000);
-    node.start();
+    return this.#whileAdding(() => this.sim.sleep(this.rng.within(500, 4000)));
   }
 
   // Episodes
 
-  async #cutPower(): Promise<void> {
-    for (let left = 6; left > 0; left--) {
-      const { node } = this.#anyOf(this.#tills);
-      await this.#pause(2000);
-      if (this.#rng.chance(0.8)) await this.#interrupt(node);
-      else await this.#restart(node);
-    }
-  }
-
-  async #restart(node: SimulatedNode): Promise<void> {
-    await this.#fleet.stopCleanly(node);
-    node.start();
-  }
-
   /** The backlog is sent while the disk is full, so that its rejections find no room. */
   async #fillDevice(): Promise<void> {
-    const till = this.#anyOf(this.#tills);
+    const till = this.anyOf(this.#tills);
     const { disk } = till.node;
-    this.#disconnect(till);
-    await this.#sim.sleep(3000);
-    disk.roomBytes = disk.usedBytes() + this.#rng.pick([0, 2 << 20]) + this.#rng.below(10_000);
-    this.#fleet.network.heal();
-    await this.#sim.sleep(this.#rng.within(2000, 8000));
+    this.faults.disconnect(till.node);
+    await this.sim.sleep(3000);
+    disk.roomBytes = disk.usedBytes() + this.rng.pick([0, 2 << 20]) + this.rng.below(10_000);
+    this.fleet.network.heal();
+    await this.sim.sleep(this.rng.within(2000, 8000));
     disk.roomBytes = Number.POSITIVE_INFINITY;
   }
 
   /** A power cut afterwards shows whether the outbox has relied on an access that failed. */
   async #failAccesses(): Promise<void> {
-    const { node } = this.#anyOf(this.#tills);
-    const chance = this.#rng.pick([0.03, 0.1, 0.4]);
+    const { node } = this.anyOf(this.#tills);
+    const chance = this.rng.pick([0.03, 0.1, 0.4]);
     for (let left = 2; left > 0; left--) {
       node.disk.onChange = (what) => {
-        if (!what.includes("outbox") || !this.#rng.chance(chance)) return;
-        this.#sim.line(node.name, `I/O error: ${what}`);
+        if (!what.includes("outbox") || !this.rng.chance(chance)) return;
+        this.sim.line(node.name, `I/O error: ${what}`);
         throw new FileError("EIO", `EIO: i/o error, ${what}`);
       };
-      await this.#sim.sleep(this.#rng.within(2000, 6000));
-      await this.#interrupt(node);
-    }
-  }
-
-  async #crashHub(): Promise<void> {
-    for (let left = 3; left > 0; left--) {
-      await this.#fleet.reachLeader(this.#fleet.hubs);
-      await this.#pause(2000);
-      await this.#interrupt(this.#fleet.leader, ".log");
-    }
-  }
-
-  async #failOver(): Promise<void> {
-    const { network, hubs } = this.#fleet;
-    for (let left = 3; left > 0; left--) {
-      await this.#pause(3000);
-      const node = this.#fleet.leader;
-      // Its followers store what it sends, but it never learns of that.
-      for (const { name } of hubs) network.block(name, node.name);
-      await this.#sim.sleep(this.#rng.within(100, 3000));
-      if (this.#rng.chance(0.5)) node.powerOff();
-      await this.#pause(3000);
-      network.heal();
-      if (!node.isUp) node.start();
-    }
-  }
-
-  async #loseAnswers(): Promise<void> {
-    const { network } = this.#fleet;
-    for (let left = 3; left > 0; left--) {
-      const till = this.#anyOf(this.#tills);
-      await this.#sim.sleep(this.#rng.within(500, 3000));
-      this.#blockAnswers(till);
-      await this.#sim.sleep(this.#rng.within(500, 2000));
-      if (this.#rng.chance(0.5)) await this.#interrupt(till.node);
-      else network.forgetConnections(till.node.name);
-      network.heal();
+      await this.sim.sleep(this.rng.within(2000, 6000));
+      await this.faults.interrupt(node);
     }
   }
 
   async #fillHub(): Promise<void> {
-    const { hubs } = this.#fleet;
+    const { hubs } = this.fleet;
     const setQuotas = async (bytes: number | null): Promise<void> => {
       for (const { name } of this.#tenants)
-        await this.#atHub(`/databases/${name}`, { limits: { bytes_max: bytes } }, "PATCH");
+        await this.fleet.atHub(`/databases/${name}`, { limits: { bytes_max: bytes } }, "PATCH");
     };
-    await setQuotas(this.#rng.within(8, 16) * 4096);
-    await this.#sim.sleep(5000);
+    await setQuotas(this.rng.within(8, 16) * 4096);
+    await this.sim.sleep(5000);
     await setQuotas(null);
-    for (const { disk } of hubs) disk.roomBytes = disk.usedBytes() + this.#rng.below(20_000);
-    await this.#sim.sleep(5000);
+    for (const { disk } of hubs) disk.roomBytes = disk.usedBytes() + this.rng.below(20_000);
+    await this.sim.sleep(5000);
     for (const { disk } of hubs) disk.roomBytes = Number.POSITIVE_INFINITY;
   }
 
   async #withdrawToken(): Promise<void> {
-    const { token } = this.#anyOf(this.#tills);
-    await this.#pause(2000);
-    await this.#atHub(`/tokens/${token}`, null, "DELETE");
-    await this.#sim.sleep(this.#rng.within(1000, 5000));
+    const { token } = this.anyOf(this.#tills);
+    await this.faults.pause(2000);
+    await this.fleet.atHub(`/tokens/${token}`, null, "DELETE");
+    await this.sim.sleep(this.rng.within(1000, 5000));
     for (const till of this.#tills) if (till.token === token) await this.#giveToken(till, till.only);
   }
 
   /** The card loses blocks that it has confirmed, but none of the outbox. */
   async #damageCopy(): Promise<void> {
-    const till = this.#anyOf(this.#tills);
+    const till = this.anyOf(this.#tills);
     const { node } = till;
     const { disk } = node;
-    await this.#sim.sleep(2000);
-    this.#disconnect(till);
-    await this.#sim.sleep(2000);
+    await this.sim.sleep(2000);
+    this.faults.disconnect(till.node);
+    await this.sim.sleep(2000);
     node.powerOff();
     const outbox = new Map(filesIn(disk, `${node.dir}/outbox`).map((path) => [path, disk.bytes(path)]));
-    disk.loseSyncedBlocks(this.#rng.random, this.#rng.pick([0.3, 1]));
+    disk.loseSyncedBlocks(this.rng.random, this.rng.pick([0.3, 1]));
     for (const [path, bytes] of outbox) disk.put(path, bytes);
     node.start();
-    await this.#sim.sleep(2000);
-    this.#fleet.network.heal();
-    await this.#pause(3000);
+    await this.sim.sleep(2000);
+    this.fleet.network.heal();
+    await this.faults.pause(3000);
   }
 
   async #endureLiar(): Promise<void> {
-    const sim = this.#sim;
-    const { network, hubs } = this.#fleet;
-    const secret = await this.#fleet.createToken(this.#newName());
-    const place = { host: "liar", main: new Thread(sim, "liar/main", (error) => sim.fail(error)) };
-    await sim.sleep(2000);
-    for (const { node } of this.#tills) {
-      const liar = new Liar(network.dialHubOf(place), this.#inspector.hasher, this.#anyOf(hubs).name, secret);
-      await liar.greeted;
-      await forgeMarks(liar, node);
-    }
-    network.ended(place, false);
-    await sim.sleep(3000);
+    const secret = await this.fleet.createToken(this.#newName());
+    await this.sim.sleep(2000);
+    await this.withLiar(async (connect) => {
+      for (const { node } of this.#tills) await forgeMarks(await connect(secret), node);
+    });
+    await this.sim.sleep(3000);
   }
 
   /** The image has pending writes, which the original sends before the image is used. */
   async #takeImage(original: Till): Promise<TillImage> {
-    this.#rng.pick([() => this.#disconnect(original), () => this.#blockAnswers(original)])();
+    this.rng.pick([() => this.faults.disconnect(original.node), () => this.faults.blockAnswers(original.node)])();
     await this.#addForAWhile();
     const image = original.image();
-    this.#fleet.network.heal();
+    this.fleet.network.heal();
     return image;
   }
 
   async #startFrom(till: Till, image: TillImage): Promise<void> {
     till.node.powerOff();
     till.restore(image);
-    if (this.#rng.chance(0.5)) await this.#giveToken(till, till.only);
+    if (this.rng.chance(0.5)) await this.#giveToken(till, till.only);
     till.node.start();
   }
 
   async #restoreDevice(): Promise<void> {
-    const till = this.#anyOf(this.#tills);
+    const till = this.anyOf(this.#tills);
     const image = await this.#takeImage(till);
     await this.#addForAWhile();
     await this.#startFrom(till, image);
@@ -377,92 +245,87 @@ export class OutboxRun {
   }
 
   async #cloneDevice(): Promise<void> {
-    const [original, clone] = this.#rng.shuffled(this.#tills) as [Till, Till];
+    const [original, clone] = this.rng.shuffled(this.#tills) as [Till, Till];
     const image = await this.#takeImage(original);
     await this.#startFrom(clone, image);
-    await this.#whileAdding(() => this.#rng.pick([() => this.#failOver(), () => this.#loseAnswers()])());
-    await this.#audit();
+    await this.#whileAdding(() => this.rng.pick([() => this.faults.failOver(), () => this.faults.loseAnswers()])());
+    await this.compare();
     await clone.forgetAll();
   }
 
   /** The hub loses the writes of these databases that it gets from now on, except those whose answers no device hears. */
   async #addInVain(isAffected: (shop: Shop) => boolean): Promise<void> {
     await this.#addForAWhile();
-    for (const till of this.#tills) this.#blockAnswers(till);
+    for (const till of this.#tills) this.faults.blockAnswers(till.node);
     this.#ledger.excuseOpenWrites(isAffected);
     await this.#addForAWhile();
-    for (const { node } of this.#tills) this.#fleet.network.forgetConnections(node.name);
+    for (const { node } of this.#tills) this.fleet.network.forgetConnections(node.name);
   }
 
   async #restoreDisks(): Promise<void> {
-    const { hubs, network } = this.#fleet;
     await this.#addForAWhile();
-    const images = new Map(hubs.map((hub) => [hub, hub.disk.clone()]));
+    const restoreHub = this.faults.imageHub();
     await this.#addInVain(() => true);
-    for (const hub of hubs) hub.powerOff();
-    for (const [hub, image] of images) {
-      hub.restore(image);
-      hub.start();
-    }
-    network.heal();
+    restoreHub();
+    this.fleet.network.heal();
     await this.#addForAWhile();
   }
 
   /** A backup of the default database includes the named ones. */
   async #load(): Promise<void> {
-    const loaded = this.#anyOf(this.#shops);
+    const loaded = this.anyOf(this.#shops);
     await this.#addForAWhile();
-    const backup = await this.#fleet.send(this.#fleet.leader, `/db/backup?${choiceOf(loaded)}`, null);
+    const backup = await this.fleet.backUp(choiceOf(loaded));
     await this.#addInVain((shop) => loaded.name === null || shop === loaded);
-    await this.#atHub(`/db/load?${choiceOf(loaded)}`, backup.type === "answer" ? backup.body : null);
-    this.#fleet.network.heal();
+    await this.fleet.atHub(`/db/load?${choiceOf(loaded)}`, backup);
+    this.fleet.network.heal();
     await this.#addForAWhile();
   }
 
   async #renameTo(shop: Shop, name: string | null): Promise<void> {
-    await this.#atHub(`/databases/${shop.name}`, { name }, "PATCH");
+    await this.fleet.atHub(`/databases/${shop.name}`, { name }, "PATCH");
     shop.name = name;
   }
 
   /** First a tenant gets a new name while writes flow. Then two swap their names while the devices are offline. */
   async #rename(): Promise<void> {
-    const [first, second] = this.#rng.shuffled(this.#tenants) as [Shop, Shop];
+    const [first, second] = this.rng.shuffled(this.#tenants) as [Shop, Shop];
     await this.#whileAdding(async () => {
-      await this.#pause(2000);
+      await this.faults.pause(2000);
       await this.#renameTo(first, this.#newName());
-      await this.#sim.sleep(2000);
+      await this.sim.sleep(2000);
     });
-    await this.#audit();
+    await this.compare();
     await this.#addOffline();
     const firstName = first.name;
     const secondName = second.name;
     await this.#renameTo(first, this.#newName());
     await this.#renameTo(second, firstName);
     await this.#renameTo(first, secondName);
-    this.#fleet.network.heal();
+    this.fleet.network.heal();
   }
 
   #addOffline(): Promise<void> {
-    for (const till of this.#tills) this.#disconnect(till);
+    for (const till of this.#tills) this.faults.disconnect(till.node);
     return this.#addForAWhile();
   }
 
   /** A new tenant takes the name, and must get none of the held writes, even if they are sent again. */
   async #drop(): Promise<void> {
-    const dropped = this.#anyOf(this.#tills).only ?? this.#anyOf(this.#tenants);
+    const dropped = this.anyOf(this.#tills).only ?? this.anyOf(this.#tenants);
     const name = present(dropped.name, "a tenant has a name");
     await this.#addOffline();
-    await this.#atHub(`/databases/${name}`, null, "DELETE");
+    await this.fleet.atHub(`/databases/${name}`, null, "DELETE");
     this.#shops = this.#shops.filter((shop) => shop !== dropped);
     const successor = await this.#createTenant(name);
-    this.#fleet.network.heal();
-    await this.#audit();
+    this.fleet.network.heal();
+    await this.compare();
     const orphans = this.#tills.filter(({ only }) => only === dropped);
     for (const till of orphans) {
       await this.#switchTo(till, successor);
       // It refuses to serve another database for as long as it has the data of the former one.
       till.only = dropped;
-      await this.#untilRefusing(till);
+      await this.fleet.untilRefusing(till.node);
     }
     await this.#giveUpHeld();
     for (const till of this.#tills) await till.resendAll();
@@ -473,7 +336,7 @@ export class OutboxRun {
       await this.#giveToken(till, successor);
       till.node.start();
     }
-    await this.#audit();
+    await this.compare();
   }
 
   /**
@@ -484,14 +347,14 @@ export class OutboxRun {
     await this.#giveUpHeld();
     for (const till of this.#tills) {
       await till.forgetAll();
-      await this.#restart(till.node);
+      await this.faults.restart(till.node);
     }
   }
 
   async #giveUpHeld(): Promise<void> {
-    await this.#audit();
-    for (const { node } of this.#tills) await this.#fleet.fetch(node, "/outbox/held", null, { method: "DELETE" });
-    const settled = await this.#audit();
+    await this.compare();
+    for (const { node } of this.#tills) await this.fleet.fetch(node, "/outbox/held", null, { method: "DELETE" });
+    const settled = await this.compare();
     for (const { name, status } of settled) check(status.pending === 0, "held writes can be given up", name);
   }
 
@@ -507,23 +370,17 @@ export class OutboxRun {
     if (till === undefined) return;
     const { only } = till;
     await this.#addOffline();
-    await this.#switchTo(till, this.#anyOf(this.#tenants.filter((shop) => shop !== only)));
-    this.#fleet.network.heal();
-    await this.#untilRefusing(till);
+    await this.#switchTo(till, this.anyOf(this.#tenants.filter((shop) => shop !== only)));
+    this.fleet.network.heal();
+    await this.fleet.untilRefusing(till.node);
     await this.#switchTo(till, only);
-    await this.#audit();
-  }
-
-  async #untilRefusing({ node }: Till): Promise<void> {
-    const isRefusing = async (): Promise<boolean> =>
-      textOf(await this.#fleet.send(node, "/db/query?level=none", ["SELECT 1"])).includes("for another database");
-    await this.#fleet.until("a device refuses a token for another database", isRefusing);
+    await this.compare();
   }
 
   // Checks
 
   async #settle(till: Till): Promise<SettledDevice> {
-    const fleet = this.#fleet;
+    const fleet = this.fleet;
     const { node, only, duties } = till;
     const reaches = (shop: Shop): boolean => this.#shops.includes(shop) && (only ?? shop) === shop;
     if (only === null || reaches(only)) await fleet.reachLeader([node]);
@@ -534,12 +391,12 @@ export class OutboxRun {
     if ([...duties.values()].every(({ write }) => reaches(write.shop))) await fleet.until("an outbox drains", flush);
     else await flush();
     const status = present(await till.status(), "a running device reports its outbox");
-    if (status.pending > 0) this.#sim.coverage.hit("outbox: writes held");
+    if (status.pending > 0) this.sim.coverage.hit("outbox: writes held");
     return { name: node.name, duties, status, reaches };
   }
 
-  async #audit(): Promise<readonly SettledDevice[]> {
-    const fleet = this.#fleet;
+  protected async compare(): Promise<readonly SettledDevice[]> {
+    const fleet = this.fleet;
     await fleet.reachLeader(fleet.hubs);
     const devices = await Promise.all(this.#tills.map((till) => this.#settle(till)));
     const sales = new Map<Shop, readonly number[]>();
@@ -550,7 +407,6 @@ export class OutboxRun {
       sales.set(shop, numbers);
     }
     this.#ledger.audit(sales, devices);
-    this.entries = fleet.machineOf(fleet.leader).commitIndex;
     return devices;
   }
 }
