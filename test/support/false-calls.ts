@@ -106,6 +106,22 @@ function keyed(rng: Rng, facts: HubFacts, ...prefix: HeadValue[]): Omit<FalseCal
   return statements(rng, facts, rng.pick(["json", "text", "pipeline", "cursor", "single"]), ...prefix, key, seq);
 }
 
+const fileSecretOf = (rng: Rng): string => `${rng.below(3)}`.repeat(32);
+
+const deliveryOf = (rng: Rng): readonly HeadValue[] => [
+  ...[fileSecretOf(rng), oddNatural(rng, 3), rng.chance(0.5), rng.pick(["json", "json", "single"]), rng.chance(0.1)],
+  ...rng.pick([["default"], ["default"], ["own", oddNumber(rng)], ["named", oddNumber(rng), "shop"]]),
+];
+
+function notedBatchOf(rng: Rng, facts: HubFacts): Uint8Array {
+  const bodies = Array.from({ length: rng.below(4) }, () => bodyOf(rng, rng.pick(["json", "json", "text"]), facts));
+  const notes = bodies.map(() => [
+    ...[rng.pick(["1-0-00000000", "1-0-00000000", "a", "'"]), oddNumber(rng), rng.pick([null, "key", 7])],
+    ...rng.pick([[], [fileSecretOf(rng), oddNatural(rng, 3), rng.pick([null, oddNumber(rng)])]]),
+  ]);
+  return joinBatch([json(rng.chance(0.9) ? notes : {}), ...bodies]);
+}
+
 /** Returns a call of each name. */
 export function falseCalls(rng: Rng, facts: HubFacts): readonly FalseCall[] {
   const index = (): number => oddNatural(rng, facts.index);
@@ -128,19 +144,9 @@ export function falseCalls(rng: Rng, facts: HubFacts): readonly FalseCall[] {
     restricted: statements(rng, facts, "json", false),
     queued: statements(rng, facts, "batch"),
     outbox: statements(rng, facts, "batch", "0".repeat(32), "1".repeat(32), index(), false, "json"),
-    "outbox-send": {
-      args: [
-        ...[
-          `${rng.below(3)}`.repeat(32),
-          oddNatural(rng, 3),
-          rng.chance(0.5),
-          rng.pick(["json", "json", "single"]),
-          rng.chance(0.1),
-        ],
-        ...rng.pick([["default"], ["default"], ["own", oddNumber(rng)], ["named", oddNumber(rng), "shop"]]),
-      ],
-      body: bodyOf(rng, rng.chance(0.9) ? "batch" : "json", facts),
-    },
+    "outbox-noted": statements(rng, facts, "batch", null, [], "0".repeat(32), "1".repeat(32), index(), false, "json"),
+    "outbox-send": { args: deliveryOf(rng), body: bodyOf(rng, rng.chance(0.9) ? "batch" : "json", facts) },
+    "outbox-deliver": { args: [rng.pick([null, index()]), ...deliveryOf(rng)], body: notedBatchOf(rng, facts) },
     "outbox-counts": of(index(), index()),
     backup: of("binary", true, [], false),
     dump: of("sql-rowids", false, [], false),

@@ -28,7 +28,7 @@ export {
   tokenPermissions,
 } from "./permission.ts";
 export { Revocations } from "./revocations.ts";
-export { hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";
+export { hashForOutbox, hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
 export type { KeyedCredentials, NodeCredentials } from "./watched-credentials.ts";
 export { payloadOf, type TokenRejection, webTokenOf } from "./web-tokens.ts";

@@ -25,6 +25,10 @@ export const hashOfSecret = (secret: string): string => sha256(encoder.encode(se
 /** Returns the hash under which the token for another issuer's subject is stored. No secret has the same one. */
 export const hashOfSubject = (subject: string): string => hashOfSecret(`subject ${JSON.stringify(subject)}`);
 
+/** Returns the hash under which a hub knows a file or an account of an outbox. Guests can read it, but only its secret gives access to the rows. */
+export const hashForOutbox = (purpose: "file" | "account", secret: string): string =>
+  hashOfSecret(`outbox ${purpose} ${secret}`).slice(0, 32);
+
 /** Returns false if `NodeCredentials.isRevoked` can never be true for this header. */
 export const mayBeRevoked = (authorization: string | null): boolean =>
   secretOf(authorization) !== null || webTokenOf(authorization) !== null;

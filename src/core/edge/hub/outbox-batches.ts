@@ -1,5 +1,5 @@
 /** Turns a batch from a guest's outbox into a request for the leader. Nothing that the guest says is trusted. */
-import { hashOfSecret } from "../../auth/mod.ts";
+import { hashForOutbox } from "../../auth/mod.ts";
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { CallArguments, OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
 import type { Compression } from "../../ports/mod.ts";
@@ -35,8 +35,8 @@ export function outboxStatements(
   if (choice === null) return null;
   // The mark leaves the token out, so that a clone repeats nothing even with another token.
   const outbox = {
-    file: hashOf("file", fileSecret),
-    account: hashOf("account", guest.secretHash),
+    file: hashForOutbox("file", fileSecret),
+    account: hashForOutbox("account", guest.secretHash),
     after,
     isLastTry,
     format,
@@ -48,9 +48,6 @@ export function outboxStatements(
     write: null,
   };
 }
-
-/** Other guests can read these hashes in their copies, but only a secret that leads to one gives access to its row. */
-const hashOf = (purpose: string, secret: string): string => hashOfSecret(`outbox ${purpose} ${secret}`).slice(0, 32);
 
 /** The statements of a guest of one database are confined to it later, like all of its others. */
 function choiceFor(target: OutboxTarget, { database }: Pick<Guest, "database">): DatabaseChoice | null {

@@ -1,6 +1,6 @@
 /** The calls with which a guest delivers its outbox. */
 import { type DatabaseIdentity, databaseIdentity, databaseNameError } from "../../base/mod.ts";
-import type { OutboxBatch } from "../../sql/results/mod.ts";
+import type { BatchDetails, OutboxBatch, WriteNote } from "../../sql/results/mod.ts";
 import type { HeadValue } from "./head.ts";
 import type { HeadReader } from "./head-reader.ts";
 
@@ -17,6 +17,11 @@ export interface OutboxDelivery extends Pick<OutboxBatch, "after" | "isLastTry" 
   readonly fileSecret: string;
   readonly target: OutboxTarget;
   readonly isCompressed: boolean;
+}
+
+export interface NotedDelivery extends OutboxDelivery {
+  /** See `BatchDetails`. */
+  readonly birthMs: number | null;
 }
 
 export interface OutboxCounts {
@@ -46,6 +51,16 @@ export const readOutboxDelivery = (reader: HeadReader): OutboxDelivery => ({
   target: readTarget(reader),
 });
 
+export const writeNotedDelivery = (delivery: NotedDelivery): readonly HeadValue[] => [
+  delivery.birthMs,
+  ...writeOutboxDelivery(delivery),
+];
+
+export const readNotedDelivery = (reader: HeadReader): NotedDelivery => ({
+  birthMs: readTime(reader),
+  ...readOutboxDelivery(reader),
+});
+
 export const writeOutboxBatch = ({ file, account, after, isLastTry, format }: OutboxBatch): readonly HeadValue[] => [
   file,
   account,
@@ -61,6 +76,39 @@ export const readOutboxBatch = (reader: HeadReader): OutboxBatch => ({
   isLastTry: reader.flag(),
   format: reader.oneOf(["json", "single"]),
 });
+
+export const writeBatchDetails = ({ birthMs, notes }: BatchDetails): readonly HeadValue[] => [
+  birthMs,
+  notes.map(({ id, addedMs, key, original }) => [
+    id,
+    addedMs,
+    key,
+    ...(original === null ? [null] : [original.file, original.position, original.birthMs]),
+  ]),
+];
+
+export const readBatchDetails = (reader: HeadReader): BatchDetails => ({
+  birthMs: readTime(reader),
+  notes: reader.list(() => readNote(reader)),
+});
+
+function readNote(reader: HeadReader): WriteNote {
+  reader.enter();
+  const note = {
+    id: reader.text(),
+    addedMs: readTime(reader),
+    key: reader.textOrNull(),
+    original: reader.orNull(() => ({
+      file: readHash(reader),
+      position: readPosition(reader),
+      birthMs: readTime(reader),
+    })),
+  };
+  reader.leave();
+  return note;
+}
+
+const readTime = (reader: HeadReader): number | null => reader.orNull(() => reader.natural());
 
 function readHash(reader: HeadReader): string {
   const text = reader.text();

@@ -7,7 +7,7 @@
  *
  * Only the hub rejects a write, even one that keeps timing out, because a delayed copy of the batch could otherwise still apply it.
  */
-import { isJsonObject, parseJson } from "../../base/mod.ts";
+import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
 import type { OutboxBatch } from "../results/mod.ts";
 
 export const outboxLimits = {
@@ -22,6 +22,8 @@ export const outboxLimits = {
 export interface Rejection {
   readonly position: number;
   readonly error: string;
+  /** Present if the batch had notes. An operator may then retry the write, so it must only be sent again with its `original`. */
+  readonly code?: string | undefined;
 }
 
 export interface OutboxMark {
@@ -38,6 +40,8 @@ export const noMark: OutboxMark = { through: 0, knownFrom: 0, rejections: [] };
 /** Why a write has not run, although it may succeed later. */
 export interface Obstacle {
   readonly message: string;
+  /** Absent from a hub of 0.8.0. */
+  readonly code?: string | undefined;
   /** True for a lack of time or memory, and for a crash. The write itself may be the cause, so it is not tried for ever. */
   readonly isSuspect: boolean;
 }
@@ -55,6 +59,8 @@ export interface OutboxAnswer extends OutboxMark {
   readonly obstacle: Obstacle | null;
   /** The number of earlier writes that a hub has confirmed, but that this one has no record of. */
   readonly lostCount: number;
+  /** The hub's Unix time, from which the device derives the births of its files. Absent from a hub of 0.8.0. */
+  readonly hubTimeMs?: number | undefined;
 }
 
 /** Counts a suspect write as rejected, if this was its last try. */
@@ -65,7 +71,7 @@ export function settleLastTry(run: OutboxRun, { isLastTry }: OutboxBatch): Outbo
 
 /** Returns the mark after a run that began at the position `after`. */
 export function advanceMark(mark: OutboxMark, after: number, run: OutboxRun): OutboxMark {
-  const added = run.rejections.map(({ position, error }) => ({ position: after + position, error }));
+  const added = run.rejections.map((rejection) => ({ ...rejection, position: after + rejection.position }));
   const all = [...mark.rejections, ...added];
   const forgotten = all.at(-outboxLimits.markRejectionsMax - 1);
   return {
@@ -78,10 +84,17 @@ export function advanceMark(mark: OutboxMark, after: number, run: OutboxRun): Ou
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Encodes rejections as JSON with each message once, such as `[["no such table: t",[0,2]]]`. This is part of the data format. */
+/** SQLite's messages end at a NUL, so none of them looks like this. */
+const codedPattern = /^([A-Z_]+)\0(.*)$/s;
+
+/**
+ * Encodes rejections as JSON with each message once, such as `[["no such table: t",[0,2]]]`. This is part of the data format.
+ * A code precedes its message in the same string, where it survives a leader of 0.8.0.
+ */
 export function encodeRejections(rejections: readonly Rejection[]): string {
   const positions = new Map<string, number[]>();
-  for (const { position, error } of rejections) positions.getOrInsert(error, []).push(position);
+  for (const { position, error, code } of rejections)
+    positions.getOrInsert(code === undefined ? error : `${code}\0${error}`, []).push(position);
   return JSON.stringify([...positions]);
 }
 
@@ -93,7 +106,9 @@ export function decodeRejections(text: string): readonly Rejection[] | null {
   for (const group of parsed.value) {
     const [error, positions]: readonly unknown[] = Array.isArray(group) ? group : [];
     if (typeof error !== "string" || !Array.isArray(positions) || !positions.every(Number.isSafeInteger)) return null;
-    for (const position of positions) rejections.push({ position, error });
+    const [, code, message = ""] = codedPattern.exec(error) ?? [];
+    const reason = code === undefined ? { error } : { error: message, code };
+    for (const position of positions) rejections.push({ position, ...reason });
   }
   return rejections.sort((left, right) => left.position - right.position);
 }
@@ -105,7 +120,7 @@ export const encodeOutboxAnswer = (answer: OutboxAnswer): Uint8Array<ArrayBuffer
 export function decodeOutboxAnswer(body: Uint8Array): OutboxAnswer | null {
   const parsed = parseJson(decoder.decode(body));
   if (!parsed.ok || !isJsonObject(parsed.value)) return null;
-  const { through, knownFrom, lostCount, obstacle } = parsed.value;
+  const { through, knownFrom, lostCount, obstacle, hubTimeMs } = parsed.value;
   const rejections = decodeRejections(String(parsed.value.rejections));
   if (typeof through !== "number" || typeof knownFrom !== "number" || rejections === null) return null;
   return {
@@ -113,8 +128,13 @@ export function decodeOutboxAnswer(body: Uint8Array): OutboxAnswer | null {
     knownFrom,
     rejections,
     lostCount: Number(lostCount),
-    obstacle: isJsonObject(obstacle)
-      ? { message: String(obstacle.message), isSuspect: obstacle.isSuspect === true }
-      : null,
+    obstacle: isJsonObject(obstacle) ? obstacleOf(obstacle) : null,
+    hubTimeMs: typeof hubTimeMs === "number" ? hubTimeMs : undefined,
   };
 }
+
+const obstacleOf = ({ message, code, isSuspect }: JsonObject): Obstacle => ({
+  message: String(message),
+  code: typeof code === "string" ? code : undefined,
+  isSuspect: isSuspect === true,
+});

@@ -115,6 +115,44 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     isCompressed: true,
     target: { type: "named", name: "acme", identity: databaseIdentity(-(2 ** 47)) },
   },
+  "outbox-noted": {
+    kind: kinds.execute.batch,
+    requestOptions: {
+      ...requestOptions,
+      options: optionsOf({
+        ...given,
+        outbox: {
+          file: "a".repeat(32),
+          account: "0".repeat(32),
+          after: 0,
+          isLastTry: false,
+          format: "single",
+          details: {
+            birthMs: 1.8e12,
+            notes: [
+              { id: "2-0-0a1b2c3d", addedMs: null, key: null, original: null },
+              {
+                id: "1-5-00ff00ff",
+                addedMs: 1,
+                key: "é",
+                original: { file: "b".repeat(32), position: 5, birthMs: null },
+              },
+            ],
+          },
+        },
+      }),
+    },
+    write: null,
+  },
+  "outbox-deliver": {
+    birthMs: 1.8e12,
+    fileSecret: "f".repeat(32),
+    after: 7,
+    isLastTry: false,
+    format: "json",
+    isCompressed: false,
+    target: { type: "default" },
+  },
   "outbox-counts": { pending: 100_000, rejected: 0 },
   restricted: { kind: kinds.execute.batch, requestOptions, write: null },
   once: {
@@ -201,6 +239,8 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   ],
   outbox: [{ type: "json", served: true, statements: 9 }],
   "outbox-send": [{ type: "json", served: true, statements: 9, isReplayed: false, index: logIndex(4) }],
+  "outbox-noted": [{ type: "json", served: true, statements: 9 }],
+  "outbox-deliver": [{ type: "json", served: true, statements: 9, isReplayed: false, index: logIndex(4) }],
   "outbox-counts": [{}],
   pipeline: [{ type: "json", served: false, statements: 0 }],
   databases: [
