@@ -119,7 +119,7 @@ function notedBatchOf(rng: Rng, facts: HubFacts): Uint8Array {
     ...[rng.pick(["1-0-00000000", "1-0-00000000", "a", "'"]), oddNumber(rng), rng.pick([null, "key", 7])],
     ...rng.pick([[], [fileSecretOf(rng), oddNatural(rng, 3), rng.pick([null, oddNumber(rng)])]]),
   ]);
-  return joinBatch([json(rng.chance(0.9) ? notes : {}), ...bodies]);
+  return joinBatch([Buffer.from(JSON.stringify(rng.chance(0.9) ? notes : {})), ...bodies]);
 }
 
 /** Returns a call of each name. */

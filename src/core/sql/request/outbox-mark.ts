@@ -59,6 +59,8 @@ export interface OutboxAnswer extends OutboxMark {
   readonly obstacle: Obstacle | null;
   /** The number of earlier writes that a hub has confirmed, but that this one has no record of. */
   readonly lostCount: number;
+  /** The sum of all `lostCount`s of the file, which the mark keeps in the column `failed`. Absent from a hub of 0.8.0. */
+  readonly lostTotal?: number | undefined;
   /** The hub's Unix time, from which the device derives the births of its files. Absent from a hub of 0.8.0. */
   readonly hubTimeMs?: number | undefined;
 }
@@ -120,7 +122,7 @@ export const encodeOutboxAnswer = (answer: OutboxAnswer): Uint8Array<ArrayBuffer
 export function decodeOutboxAnswer(body: Uint8Array): OutboxAnswer | null {
   const parsed = parseJson(decoder.decode(body));
   if (!parsed.ok || !isJsonObject(parsed.value)) return null;
-  const { through, knownFrom, lostCount, obstacle, hubTimeMs } = parsed.value;
+  const { through, knownFrom, lostCount, lostTotal, obstacle, hubTimeMs } = parsed.value;
   const rejections = decodeRejections(String(parsed.value.rejections));
   if (typeof through !== "number" || typeof knownFrom !== "number" || rejections === null) return null;
   return {
@@ -129,6 +131,7 @@ export function decodeOutboxAnswer(body: Uint8Array): OutboxAnswer | null {
     rejections,
     lostCount: Number(lostCount),
     obstacle: isJsonObject(obstacle) ? obstacleOf(obstacle) : null,
+    lostTotal: typeof lostTotal === "number" ? lostTotal : undefined,
     hubTimeMs: typeof hubTimeMs === "number" ? hubTimeMs : undefined,
   };
 }

@@ -338,7 +338,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(41);
+  expect(names.length).toBe(43);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });
