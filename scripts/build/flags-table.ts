@@ -52,13 +52,20 @@ function about({ sentence, withoutEffect, ours }: AnyOption): string {
 
 const typeNames = { bool: "boolean", string: "string", int: "number", uint: "number", duration: "string" } as const;
 
+/** The options that take more than their flags can. */
+const widerTypes: Readonly<Record<string, string>> = {
+  join: "string | readonly string[]",
+  hub: "string | readonly string[]",
+  "hub-token": "string | (() => string | PromiseLike<string>)",
+};
+
 /** Returns the source of the type for the library's options. */
 export function optionsSource(): string {
   const options = Object.assign({}, ...Object.values(optionGroups)) as Readonly<Record<string, AnyOption>>;
   const members = Object.entries(options)
     .filter(([name, { withoutEffect }]) => name !== "version" && withoutEffect === undefined)
     .map(([name, { sentence, type }]) => {
-      const typeName = name === "join" ? "string | readonly string[]" : typeNames[type];
+      const typeName = widerTypes[name] ?? typeNames[type];
       return `  /** \`-${name}\`: ${sentence} */\n  readonly ${optionName(name)}?: ${typeName} | undefined;\n`;
     });
   return `// Written by scripts/build/flags-table.ts. The published package has a copy, so nothing is imported here.

@@ -258,8 +258,8 @@ export interface Config {
 
 /** How a guest reaches the cluster whose database it copies. */
 export interface HubConfig {
-  /** Starts with `ws://` or `wss://`. */
-  readonly url: string;
+  /** At least one. Each starts with `ws://` or `wss://`. */
+  readonly urls: readonly string[];
   readonly tokenFile: string;
   /** Null: the system's authorities. */
   readonly caFile: string | null;

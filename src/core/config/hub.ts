@@ -20,7 +20,7 @@ const memberFlags: readonly OptionName[] = [
   "cdc-config",
 ];
 
-const urlPattern = /^(?:ws|http)(s?):\/\/((\[[\da-f:.]+\]|[^\s/:@?#[\]]+)(?::(\d{1,5}))?(?:[/?][^\s#]*)?)$/i;
+const urlPattern = /^(?:ws|http)(s?):\/\/((\[[\da-f:.]+\]|[^\s/:@?#,[\]]+)(?::(\d{1,5}))?(?:[/?][^\s#]*)?)$/i;
 
 /** Validates the flags of a guest. Returns null for any other node. */
 export function hubOf(
@@ -32,16 +32,17 @@ export function hubOf(
     const stray = (["hub-token", "hub-ca-cert"] as const).find((name) => given.has(name));
     return stray === undefined ? done(null) : failed(`-${stray} needs -hub`);
   }
-  const url = webSocketUrlOf(values.hub);
-  if (!url.ok) return url;
+  const urls = webSocketUrlsOf(values.hub);
+  if (!urls.ok) return urls;
   const { "hub-token": tokenFile, "hub-ca-cert": caFile } = values;
   if (tokenFile === "") return failed("-hub needs -hub-token, a file with a token that has the permission replicate");
   if (/^ql[atn]_[\da-f]{32}/.test(tokenFile)) return failed("-hub-token must be the path of a file, not a token");
-  if (caFile !== "" && url.value.startsWith("ws:")) return failed("-hub-ca-cert needs a -hub with wss:// or https://");
+  if (caFile !== "" && urls.value.every((url) => url.startsWith("ws:")))
+    return failed("-hub-ca-cert needs a -hub with wss:// or https://");
   const conflict = memberFlags.find((name) => values[name] !== optionTable[name].initial);
   if (conflict !== undefined) return failed(`-${conflict} is for members of a cluster, so it can't be used with -hub`);
   const error = httpError(values, httpAddress);
-  return error === null ? done({ url: url.value, tokenFile, caFile: caFile || null }) : failed(error);
+  return error === null ? done({ urls: urls.value, tokenFile, caFile: caFile || null }) : failed(error);
 }
 
 /** Returns why the HTTP port can't be secured like this without a cluster key, or null. */
@@ -54,10 +55,21 @@ function httpError(values: ParsedFlags<typeof optionTable>["values"], httpAddres
   return "a guest can't verify the cluster's tokens, so its -http-addr must be on localhost, or it needs -auth";
 }
 
+function webSocketUrlsOf(list: string): Outcome<readonly string[]> {
+  const urls = new Set<string>();
+  // A path may contain commas.
+  for (const text of list.split(/,\s*(?=\w+:\/\/)/)) {
+    const url = webSocketUrlOf(text);
+    if (!url.ok) return url;
+    urls.add(url.value);
+  }
+  return done([...urls]);
+}
+
 function webSocketUrlOf(text: string): Outcome<string> {
   const [, secure, rest, host = "", port = "1"] = urlPattern.exec(text) ?? [];
   if (secure === undefined || Number(port) > 65_535)
-    return failed("-hub must be a URL without credentials, such as wss://hub.example.com");
+    return failed("-hub must be a URL without credentials, such as wss://hub.example.com, or several with commas");
   if (secure === "" && !isLoopback({ host: host.replace(/^\[|\]$/g, "") }))
     return failed("-hub must start with wss:// or https:// unless it is on localhost, so that the token is encrypted");
   return done(`ws${secure.toLowerCase()}://${rest}`);

@@ -170,9 +170,14 @@ const cluster = {
   }),
   "compress-snap-transport": bool(false, "Compress the snapshots that this node sends, even on fast links."),
   "raft-non-voter": bool(false, "Run as a non-voting read replica."),
-  hub: string("", "URL", "Run as a guest: keep a copy of the cluster at this URL, without being a member.", {
-    ours: true,
-  }),
+  hub: string(
+    "",
+    "URLS",
+    "Run as a guest: keep a copy of the cluster at these comma-separated URLs, without being a member.",
+    {
+      ours: true,
+    },
+  ),
   "hub-token": string(
     "",
     "FILE",

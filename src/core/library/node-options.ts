@@ -102,10 +102,10 @@ export interface NodeOptions {
   readonly compressSnapTransport?: boolean | undefined;
   /** `-raft-non-voter`: Run as a non-voting read replica. */
   readonly raftNonVoter?: boolean | undefined;
-  /** `-hub`: Run as a guest: keep a copy of the cluster at this URL, without being a member. */
-  readonly hub?: string | undefined;
+  /** `-hub`: Run as a guest: keep a copy of the cluster at these comma-separated URLs, without being a member. */
+  readonly hub?: string | readonly string[] | undefined;
   /** `-hub-token`: File with this guest's token, which needs the permission replicate; reloaded when it changes. */
-  readonly hubToken?: string | undefined;
+  readonly hubToken?: string | (() => string | PromiseLike<string>) | undefined;
   /** `-hub-ca-cert`: PEM file of the CA certificates that verify -hub, instead of the system's. */
   readonly hubCaCert?: string | undefined;
   /** `-raft-reap-node-timeout`: Time before the leader removes an unreachable voter; disabled by default. */

@@ -244,7 +244,8 @@ export class NodeTransport implements Transport {
     const reply = await this.#whenServing(signal, submit);
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
-    throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
+    if (reply.type === "not-open") throw this.#notOpen();
+    throw reply.type === "no-leader" ? failure("UNAVAILABLE", this.#noLeaderText) : failureOf(reply);
   }
 
   async send(
@@ -293,19 +294,25 @@ export class NodeTransport implements Transport {
         ((reply.type === "error" && reply.code === "UNAVAILABLE") || protocolTexts.lacksLeader(reply.message));
       if (!isRefused && reply.type !== "no-leader") return reply;
       // The node has already waited for as long as an election takes, and this application expects to be offline for longer.
-      if (reply.type === "no-leader" && this.consistency.level === "none") return reply;
+      if (reply.type === "no-leader" && this.consistency.level === "none") return this.#explained(reply);
       endMs ||= clock.monotonicMs() + retryMs;
-      if (clock.monotonicMs() >= endMs) return this.#withOfflineAdvice(reply);
+      if (clock.monotonicMs() >= endMs) return this.#explained(reply);
       await delay(timers, backoffMs(failures), signal ?? undefined);
     }
   }
 
-  /** A guest or read replica knows why it has no leader, and its application may only have wanted to read. */
-  #withOfflineAdvice(reply: OpenReply): OpenReply {
-    const problem = reply.type === "no-leader" ? this.#node.current.copyStatus()?.problem : undefined;
-    if (problem === undefined) return reply;
-    const message = `${noLeaderText} (${problem}): to read the local copy meanwhile, open it with level: "none"`;
-    return { type: "error", code: "UNAVAILABLE", message };
+  /** The application may only have wanted to read. */
+  #explained(reply: OpenReply): OpenReply {
+    if (reply.type !== "no-leader") return reply;
+    const mayReadCopy = this.consistency.level !== "none" && this.#node.current.copyStatus()?.problem !== undefined;
+    const advice = mayReadCopy ? '. To read the local copy meanwhile, open it with level: "none"' : "";
+    return { type: "error", code: "UNAVAILABLE", message: this.#noLeaderText + advice };
+  }
+
+  /** A guest or read replica knows why it has no leader. */
+  get #noLeaderText(): string {
+    const problem = this.#node.current.copyStatus()?.problem;
+    return problem === undefined ? noLeaderText : `this node can't reach the leader: ${problem}`;
   }
 
   async *events(source: EventSource, signal: AbortSignal | null): AsyncGenerator<readonly NodeEvent[], void> {

@@ -84,13 +84,14 @@ async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOp
   const unknown = unknownOption(options);
   if (unknown !== null) throw failure("OPEN_FAILED", unknown);
   const consistency = consistencyOf({ level, freshness });
-  const { raftAddr, httpAddr, join, bootstrapExpect, discoMode, hub } = options;
+  const { raftAddr, httpAddr, join, bootstrapExpect, discoMode, hub, hubToken } = options;
   const isMember = (raftAddr ?? join ?? bootstrapExpect ?? discoMode ?? hub) !== undefined;
   const closedPorts = [...(isMember ? [] : ["raft" as const]), ...(httpAddr === undefined ? ["http" as const] : [])];
   const directory = dir ?? dirs.mkdtempSync(`${temporaryDirectory(ports, dirs)}/quolite-`);
   const removeFiles = (): void => (memory ? dirs.rmSync(directory, { recursive: true, force: true }) : undefined);
   try {
-    const flags = flagsOf({ ...(memory && memoryOptions), ...options });
+    const askHubToken = typeof hubToken === "function" ? hubToken : null;
+    const flags = flagsOf({ ...(memory && memoryOptions), ...options, ...(askHubToken && { hubToken: "(function)" }) });
     const commandLine = parseCommandLine([...flags, environment.resolvePath(directory)], "quolite", environment);
     if (commandLine.type === "exit") throw failure("OPEN_FAILED", optionError(commandLine.error));
     const { config } = commandLine;
@@ -98,7 +99,7 @@ async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOp
       // Async, so that an exception in `write` becomes an unhandled rejection instead of breaking the node.
       const log = { log: async (module: string, message: string) => write?.(`[${module}] ${withoutSecrets(message)}`) };
       const threads = memory && closedPorts.length === 2 ? "callerThread" : "onDemand";
-      const node = new RestartingNode({ ports, config, log, closedPorts, threads }, (run) =>
+      const node = new RestartingNode({ ports, config, log, closedPorts, threads, askHubToken }, (run) =>
         level === "none" ? run.startWithCopy() : run.start(),
       );
       const started = await node.started;

@@ -80,6 +80,7 @@ export { type DatabaseOutput, databaseCompanions, nodeFileKind, type Output, typ
 export {
   type AcceptGuest,
   type ClientTls,
+  type DialFault,
   type DialHub,
   guestMessageBytes,
   guestMessageBytesMax,

@@ -57,6 +57,9 @@ export interface PeerSocket {
   close(): void;
 }
 
+/** Why a dial has reached nobody. `no-listener`: "connection refused". `unreached`: anything else, such as a timeout or an unknown host. */
+export type DialFault = "no-listener" | "unreached";
+
 /** Events of a connection. `closed` is the last. */
 export interface PeerSocketEvents {
   /**
@@ -66,11 +69,8 @@ export interface PeerSocketEvents {
   received(bytes: Uint8Array<ArrayBuffer>): void;
   /** `unsentBytes` is 0 again. */
   drained(): void;
-  /**
-   * Called once. `reason` is null if the other side closed the connection or `close` was called. `isRefused` means that the dial failed
-   * with "connection refused".
-   */
-  closed(reason: string | null, isRefused?: boolean): void;
+  /** Called once. `reason` is null if the other side closed the connection or `close` was called. */
+  closed(reason: string | null, fault?: DialFault): void;
 }
 
 /** The node to connect to. */
@@ -138,10 +138,7 @@ export interface HubDialOptions {
   readonly timeoutMs: number;
 }
 
-/**
- * Connects a guest to its hub, like `Peers.dial`. The reason of a failure starts with `dial tcp` exactly if nothing was reached. Events are
- * never called synchronously.
- */
+/** Connects a guest to its hub, like `Peers.dial`. Events are never called synchronously. */
 export type DialHub = (options: HubDialOptions, events: PeerSocketEvents & { opened(): void }) => PeerSocket;
 
 /**

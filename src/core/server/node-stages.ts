@@ -9,6 +9,7 @@ import type { NodeHost, NodeSizes, NodeThreads } from "../cluster/host/mod.ts";
 import type { Identity } from "../cluster/identity/mod.ts";
 import type { Formation, FormationOutcome } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
+import type { AskToken } from "../edge/device/mod.ts";
 import type { Guests } from "../edge/hub/mod.ts";
 import type { Network } from "../peers/transport/mod.ts";
 import type { ClosingTimes, Logger, RuntimePorts } from "../ports/mod.ts";
@@ -38,6 +39,8 @@ export interface NodeServerOptions {
   readonly threads?: NodeThreads;
   /** How a node that never votes deals with damage. */
   readonly damagePolicy?: DamagePolicy;
+  /** Gives a guest its token, instead of the file of `-hub-token`. */
+  readonly askHubToken?: AskToken | null;
 }
 
 /**

@@ -75,9 +75,9 @@ export class OwnedPorts {
       opened: () => events.opened(),
       received: (bytes) => events.received(bytes),
       drained: () => events.drained(),
-      closed: (reason, isRefused) => {
+      closed: (reason, fault) => {
         this.#hubSockets.delete(socket);
-        events.closed(reason, isRefused);
+        events.closed(reason, fault);
       },
     });
     this.#hubSockets.add(socket);

@@ -57,6 +57,7 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
     closedPorts,
     threads,
     damagePolicy: options.damagePolicy ?? stopOnDamage,
+    askHubToken: options.askHubToken ?? null,
     life,
     stages,
     owned,

@@ -106,15 +106,13 @@ async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecur
 
 async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Promise<Outcome<PeerAccess>> {
   const { ports, log, life } = base;
-  const { HubFollower, HubNetwork, readHubAccess } = await import("../edge/device/mod.ts");
-  const access = readHubAccess(ports.files, hub);
-  if (!access.ok) return access;
+  const { HubFollower, HubNetwork, HubCredentials } = await import("../edge/device/mod.ts");
   const network = new HubNetwork();
   const followHub: PeerAccess["followHub"] = (built, { ownerId }) => {
     const { host } = built;
     const search = new HubFollower(host, {
       hub,
-      access: access.value,
+      credentials: new HubCredentials(hub, base.askHubToken, { ...ports, log }),
       ownerId,
       network,
       ports: { ...ports, hasher },

@@ -1,5 +1,6 @@
 import type { PeerCertificate } from "node:tls";
 import { isError, codeOf as ownCodeOf } from "../../core/base/mod.ts";
+import type { DialFault } from "../../core/ports/mod.ts";
 
 // The error messages of connections. They are Go's, since operators and tools know them from rqlite's logs.
 
@@ -11,6 +12,10 @@ export function addressText(host: string | undefined, port: number | undefined):
   const plain = unmapped(host ?? "");
   return `${plain.includes(":") ? `[${plain}]` : plain}:${port ?? 0}`;
 }
+
+/** Classifies the error of a connection attempt. */
+export const dialFaultOf = (error: unknown): DialFault =>
+  codeOf(error) === "ECONNREFUSED" ? "no-listener" : "unreached";
 
 /** For example, `dial tcp 127.0.0.1:4002: connect: connection refused`. */
 export const dialMessage = (address: string, error: unknown): string =>

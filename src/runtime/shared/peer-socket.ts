@@ -1,5 +1,5 @@
 import { freeBytes } from "../../core/base/mod.ts";
-import type { PeerCertificate, PeerSocket, PeerSocketEvents } from "../../core/ports/mod.ts";
+import type { DialFault, PeerCertificate, PeerSocket, PeerSocketEvents } from "../../core/ports/mod.ts";
 import { addressText, brokenMessage, webSocketMessage } from "./network-errors.ts";
 import { type SocketQuirks, setPaused, type TcpSocket } from "./sockets.ts";
 import { certificateOf } from "./tls.ts";
@@ -101,12 +101,12 @@ export class NetPeerSocket implements PeerSocket {
   }
 
   /** Ends the connection, or the attempt to open it. */
-  end(reason: string | null, isRefused = false): void {
+  end(reason: string | null, fault?: DialFault): void {
     if (this.#state === "closed") return;
     const isOwn = this.#state === "closing";
     this.#state = "closed";
     this.#early = [];
-    this.#events?.closed(isOwn ? null : reason, isRefused && !isOwn);
+    this.#events?.closed(isOwn ? null : reason, isOwn ? undefined : fault);
   }
 
   #writtenAndFreed(bytes: Uint8Array<ArrayBuffer>): (error?: Error | null) => void {

@@ -1,5 +1,6 @@
 import { messageOf } from "../../core/base/mod.ts";
 import {
+  type DialFault,
   type DialHub,
   listenOn,
   type PeerDialOptions,
@@ -90,7 +91,7 @@ export const createDialHub =
       timers.soon(() => socket.end(null));
     });
     socket.setEvents(events);
-    const failed = (reason: string, isRefused = false): void => timers.soon(() => socket.end(reason, isRefused));
+    const failed = (reason: string, fault?: DialFault): void => timers.soon(() => socket.end(reason, fault));
     const opened = (stream: ByteStream): void => {
       socket.attachWebSocket(stream);
       events.opened();

@@ -238,10 +238,11 @@ const dialCases = (ports: RuntimePorts): Cases => ({
     await server.close({ noticeMs: 0, graceMs: 0 });
     const refused = dial(ports, url);
     await endsWith(refused, /^dial tcp 127.0.0.1:\d+: connect: connection refused$/);
-    assert.ok(refused.isRefused);
+    assert.equal(refused.fault, "no-listener");
     const silent = await serveTcp(ignore);
     const dials = ["ws", "wss"].map((scheme) => dial(ports, `${scheme}://${silent}`, { timeoutMs: 500 }));
     for (const end of dials) await endsWith(end, /^127.* did not respond in time$/);
+    for (const end of dials) assert.equal(end.fault, undefined);
     await endsWith(dial(ports, `ws://${await serveTcp((socket) => socket.end())}`), /^127.* closed the connection/);
     await endsWith(dial(ports, "no URL"), /URL/);
   },

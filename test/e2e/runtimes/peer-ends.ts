@@ -1,4 +1,5 @@
 import type {
+  DialFault,
   PeerDialOptions,
   PeerListener,
   PeerSocket,
@@ -24,7 +25,7 @@ export class End implements PeerSocketEvents {
   /** Number of events after `closed`. */
   late = 0;
   /** Whether the machine has refused the connection. */
-  isRefused = false;
+  fault: DialFault | undefined;
   /** Receives data instead of `chunks`. */
   take: ((bytes: Uint8Array<ArrayBuffer>) => void) | null = null;
   onDrained = (): void => undefined;
@@ -65,9 +66,9 @@ export class End implements PeerSocketEvents {
     this.onDrained();
   }
 
-  closed(reason: string | null, isRefused = false): void {
+  closed(reason: string | null, fault?: DialFault): void {
     this.#count();
-    this.isRefused = isRefused;
+    this.fault = fault;
     this.reasons.push(reason);
   }
 

@@ -22,7 +22,7 @@ export const peersCases = (peers: Peers): Cases => ({
   'dialling a peer port that has no listener reports "connection refused"': async () => {
     const end = dial(peers, 1, null);
     assert.equal(await end.reason(), "dial tcp 127.0.0.1:1: connect: connection refused");
-    assert.deepEqual([end.opens, end.late, end.isRefused], [0, 0, true]);
+    assert.deepEqual([end.opens, end.late, end.fault], [0, 0, "no-listener"]);
     const overIpv6 = (await dial(peers, 1, null, { host: "[::1]" }).reason()) ?? "";
     assert.match(overIpv6, hasIpv6 ? /^dial tcp \[::1\]:1: connect: connection refused$/ : /^dial tcp \[::1\]:1: /);
     const byName = dial(peers, 1, null, { host: "localhost" });

@@ -1,4 +1,4 @@
-import type { PeerSocket, PeerSocketEvents } from "../../../src/core/ports/mod.ts";
+import type { DialFault, PeerSocket, PeerSocketEvents } from "../../../src/core/ports/mod.ts";
 import { FrameFaults } from "./frame-faults.ts";
 import type { Link, PeerPlace, SimulatedNetwork } from "./simulated-network.ts";
 import { CongestionWindow } from "./slow-line.ts";
@@ -224,10 +224,10 @@ export class ConnectionEnd implements PeerSocket {
   // The ends
 
   /** Ends this side for a reason, without notice to the other. */
-  fail(reason: string | null, isRefused = false): void {
+  fail(reason: string | null, fault?: DialFault): void {
     if (this.#isOver) return;
     this.#over();
-    if (!this.#isDead) this.atPlace(this.#network.sim.nowMs, () => this.#events?.closed(reason, isRefused));
+    if (!this.#isDead) this.atPlace(this.#network.sim.nowMs, () => this.#events?.closed(reason, fault));
   }
 
   /** Cuts the connection. If more data is due soon, it arrives in part. */

@@ -1,5 +1,6 @@
 import type {
   AcceptGuest,
+  DialFault,
   DialHub,
   PeerDialOptions,
   PeerListener,
@@ -261,8 +262,8 @@ export class SimulatedNetwork {
     const connection = new Connection(this, place, `${addressOf(number)}:${port}`, events);
     connection.isWebSocket = isWebSocket;
     const socket = connection.dialler;
-    const fail = (reason: string, isRefused = false): void => {
-      if (!connection.isOpened) socket.fail(reason, isRefused);
+    const fail = (reason: string, fault: DialFault = "unreached"): void => {
+      if (!connection.isOpened) socket.fail(reason, fault);
     };
     if (number < 0) {
       place.main.at(sim.nowMs, () => fail(`dial tcp: lookup ${host}: no such host`));
@@ -283,7 +284,7 @@ export class SimulatedNetwork {
       const answerAtMs = arriveMs(back, sim.nowMs);
       const listener = listenerAt(`${target}:${port}`);
       if (listener === undefined) {
-        place.main.at(answerAtMs, () => fail(`dial tcp ${host}:${port}: connect: connection refused`, true));
+        place.main.at(answerAtMs, () => fail(`dial tcp ${host}:${port}: connect: connection refused`, "no-listener"));
         return;
       }
       this.#connections.add(connection);

@@ -8,10 +8,11 @@ test.for([
   ["WSS://hub:8443/db/?site=7", "wss://hub:8443/db/?site=7"],
   ["http://localhost:4001/", "ws://localhost:4001/"],
   ["ws://[::1]:4001", "ws://[::1]:4001"],
-])("-hub %s dials %s", ([given, url]) => {
+  ["wss://a/x,y,https://b,wss://b", "wss://a/x,y wss://b"],
+])("-hub %s dials %s", ([given, urls = ""]) => {
   expect(guestWith(`-hub=${given}`)).toMatchObject({
     voter: false,
-    hub: { url, tokenFile: "till.token", caFile: null },
+    hub: { urls: urls.split(" "), tokenFile: "till.token", caFile: null },
   });
 });
 
@@ -25,6 +26,8 @@ test.for([
 
 test.for([
   ["-hub=", "must be a URL"],
+  ["-hub=wss://a,b", "must be a URL"],
+  ["-hub=wss://a,ws://b", "so that the token is encrypted"],
   ["-hub=hub:4001", "must be a URL"],
   ["-hub=wss://ada:secret@hub", "without credentials"],
   ["-hub=wss://hub:65536", "must be a URL"],

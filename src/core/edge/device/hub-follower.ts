@@ -2,15 +2,15 @@ import { build, isBytes, type LogIndex, type NodeId } from "../../base/mod.ts";
 import { beginsAsGzip, Conditions } from "../../base/streams/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { FormationOutcome } from "../../cluster/membership/mod.ts";
-import { type HubConfig, WatchedFiles } from "../../config/mod.ts";
+import type { HubConfig } from "../../config/mod.ts";
 import { isVoter, type Snapshot } from "../../consensus/raft/mod.ts";
 import { type CallBody, expandedBytesMax, type GuestPorts, HubConnection } from "../../peers/transport/mod.ts";
 import { abilities, followMsMax, type GuestPosition, type HubUpdate } from "../../peers/wire/mod.ts";
 import { type Logger, type RuntimePorts, randomInteger } from "../../ports/mod.ts";
-import { type HubAccess, readHubAccess } from "./hub-access.ts";
+import type { HubAccess, HubCredentials } from "./hub-access.ts";
 import type { HubNetwork } from "./hub-network.ts";
 import { messageOf, positionOf } from "./hub-updates.ts";
-import { type Outage, redialDelayMs } from "./redial.ts";
+import { type LinkFailure, moreTelling, type Outage, redialDelayMs } from "./redial.ts";
 
 const dialMsMax = 15_000;
 /** A dead connection is noticed much sooner, and the time starts anew while data is moving slowly. */
@@ -24,13 +24,16 @@ const firstContactMsMax = 30_000;
 /** Pauses after answers that left the copy behind, as when the disk is full or other guests are being copied first. */
 const stalledMs = { first: 250, withoutNews: 2_000, max: 60_000 } as const;
 
+/** `HubCredentials.fault` has the reason. */
+const noToken: LinkFailure = { type: "no-token", reason: "" };
+
 export interface HubFollowerOptions {
   readonly hub: HubConfig;
-  readonly access: HubAccess;
+  readonly credentials: HubCredentials;
   /** See `Identity.ownerId`. */
   readonly ownerId: NodeId;
   readonly network: HubNetwork;
-  readonly ports: GuestPorts & Pick<RuntimePorts, "dialHub" | "entropy" | "files">;
+  readonly ports: GuestPorts & Pick<RuntimePorts, "dialHub" | "entropy">;
   readonly log: Logger;
   /** Whether `run` waits for the hub, as an application's `open` does. */
   readonly waitsForHub: boolean;
@@ -45,9 +48,12 @@ export class HubFollower {
   readonly #host: NodeHost;
   readonly #options: HubFollowerOptions;
   readonly #conditions: Conditions;
-  #access: HubAccess;
+  /** The secret of the current connection. */
+  #dialledSecret: string | null = null;
+  /** The position in `hub.urls` of the one to dial next. */
+  #nextUrl: number;
   /** Why the last connection has ended. Null before that, and once the next one works. */
-  #failure: { readonly type: Outage["type"]; readonly reason: string } | null = null;
+  #failure: LinkFailure | null = null;
   #outageSinceMs: number;
   #spreadMs = 0;
   /** The download of a database with another history, until it fails. */
@@ -56,7 +62,9 @@ export class HubFollower {
   constructor(host: NodeHost, options: HubFollowerOptions) {
     this.#host = host;
     this.#options = options;
-    this.#access = options.access;
+    const { length } = options.hub.urls;
+    // A random start spreads a fleet over the nodes.
+    this.#nextUrl = length === 1 ? 0 : randomInteger(options.ports.entropy, 2) % length;
     this.#outageSinceMs = host.nowMs();
     this.#conditions = new Conditions(options.ports.timers);
     host.committedEntries.watch(this.#conditions.check);
@@ -75,16 +83,21 @@ export class HubFollower {
 
   /** Starts to follow the hub. */
   async run(): Promise<FormationOutcome> {
-    const { hub, ports, waitsForHub, stopping, failed } = this.#options;
+    const { credentials, waitsForHub, stopping, failed } = this.#options;
     if (this.#isVoterDirectory)
       return {
         type: "failed",
         reason: "this data directory belongs to a voter or a single node, so -hub needs another one",
       };
-    const paths = hub.caFile === null ? [hub.tokenFile] : [hub.tokenFile, hub.caFile];
-    new WatchedFiles(ports.files, paths, ports.timers).watch(() => this.#reload());
-    this.#stayConnected().catch(failed);
-    if (!waitsForHub) return { type: "formed" };
+    credentials.watch(() => this.#filesChanged());
+    const firstRead = credentials.read();
+    firstRead.then(() => this.#stayConnected()).catch(failed);
+    if (!waitsForHub) {
+      await firstRead;
+      // Only a new device stops for this. Any other may have data to serve, or writes to accept.
+      const isNew = this.#host.node.commitIndex === 0 && !this.#host.copy.isLost;
+      return isNew && credentials.fault !== null ? { type: "failed", reason: credentials.fault } : { type: "formed" };
+    }
     const isSettled = (): boolean => stopping.aborted || this.#isStartSettled;
     while (!isSettled()) await this.#conditions.until(isSettled, followMsMax);
     const reason = this.#host.copy.status.problem ?? "stopped before the first copy had arrived";
@@ -95,56 +108,79 @@ export class HubFollower {
     const { cluster, copy } = this.#host;
     if (this.hasCopy) return copy.problem !== null || (cluster.leader !== null && copy.age.ms !== null);
     if (this.#failure === null) return false;
-    return this.#failure.type === "refused" || this.#host.nowMs() - this.#outageSinceMs >= firstContactMsMax;
+    const { type } = this.#failure;
+    return type === "refused" || type === "no-token" || this.#host.nowMs() - this.#outageSinceMs >= firstContactMsMax;
   }
 
-  #reload(): void {
-    const { ports, hub, network, log } = this.#options;
-    const read = readHubAccess(ports.files, hub);
-    if (!read.ok) {
-      log.log("hub", `${read.error}; the previous one stays in use`);
-      return;
-    }
-    if (read.value.secret !== this.#access.secret) network.route?.connection.close("the token has changed");
-    this.#access = read.value;
+  #filesChanged(): void {
+    const { credentials, network } = this.#options;
+    if (credentials.fault !== null) return;
+    if (credentials.access?.secret !== this.#dialledSecret) network.route?.connection.close("the token has changed");
     this.#outageSinceMs = this.#host.nowMs();
     this.#conditions.check();
   }
 
   async #stayConnected(): Promise<void> {
     const host = this.#host;
-    const { network, ports } = this.#options;
+    const { credentials, ports } = this.#options;
     while (host.isOpen) {
-      const access = this.#access;
-      const connection = this.#connect(access);
-      network.route = {
-        connection,
-        secret: access.secret,
-        isConfirmed: false,
-        awaitCopy: (index) => this.#awaitCopy(index),
-        receives: (index, waitMsMax) => this.#receives(connection, index, waitMsMax),
-      };
-      const reason = await this.#follow(connection);
+      const { access } = credentials;
+      const failure = access === null ? noToken : await this.#useAnyUrl(access);
       if (!host.isOpen) return;
-      connection.close(reason);
-      const isMisfit = connection.welcome !== null && !network.route.isConfirmed;
-      network.route = null;
-      const unrefusedType = reason.startsWith("dial tcp") ? "unreached" : "broken";
-      const type = connection.ending?.type === "refused" || isMisfit ? "refused" : unrefusedType;
-      this.#failure = { type, reason };
-      this.#loseLeader(`no connection to the hub: ${reason}`);
+      this.#failure = failure;
+      const reasons = [failure.reason, credentials.fault].filter(Boolean);
+      this.#loseLeader(`no connection to the hub: ${reasons.join("; ")}`);
+      const { type } = failure;
       const outage: Outage = { type, durationMs: host.nowMs() - this.#outageSinceMs, spreadMs: this.#spreadMs };
       const delayMs = redialDelayMs(outage, randomInteger(ports.entropy, 2) / 2 ** 16);
-      await this.#conditions.until(() => this.#access !== access, delayMs);
+      await this.#conditions.until(() => credentials.access !== access, delayMs);
+      // A file can be mended without a change of its time, as by `chmod`.
+      if (host.isOpen && (type === "refused" || credentials.fault !== null)) await credentials.read();
     }
   }
 
-  #connect({ secret, authorities }: HubAccess): HubConnection {
-    const { ports, hub } = this.#options;
+  /** Dials each URL once, until one admits this guest. Resolves when that connection has ended, or when all have failed. */
+  async #useAnyUrl(access: HubAccess): Promise<LinkFailure> {
+    const { hub, credentials } = this.#options;
+    const urls = [...hub.urls.slice(this.#nextUrl), ...hub.urls.slice(0, this.#nextUrl)];
+    const failures = new Map<string, LinkFailure>();
+    for (const url of urls) {
+      const connection = this.#connect(url, access);
+      const failure = await this.#use(connection);
+      this.#nextUrl = (this.#nextUrl + 1) % urls.length;
+      if (connection.welcome !== null || !this.#host.isOpen || credentials.access !== access) return failure;
+      failures.set(url, failure);
+    }
+    // A fixed order keeps the reported reason from alternating.
+    return hub.urls.flatMap((url) => failures.get(url) ?? []).reduce(moreTelling);
+  }
+
+  /** Follows the hub and lets requests reach it, until the connection is of no more use. */
+  async #use(connection: HubConnection): Promise<LinkFailure> {
+    const { network } = this.#options;
+    network.route = {
+      connection,
+      isConfirmed: false,
+      awaitCopy: (index) => this.#awaitCopy(index),
+      receives: (index, waitMsMax) => this.#receives(connection, index, waitMsMax),
+    };
+    const reason = await this.#follow(connection);
+    if (!this.#host.isOpen) return { type: "broken", reason };
+    connection.close(reason);
+    const { ending, welcome } = connection;
+    const isMisfit = welcome !== null && !network.route.isConfirmed;
+    network.route = null;
+    if (ending?.type === "refused" || isMisfit) return { type: "refused", reason };
+    return { type: ending?.fault === "unreached" || ending?.fault === "no-listener" ? "unreached" : "broken", reason };
+  }
+
+  #connect(url: string, { secret, authorities }: HubAccess): HubConnection {
+    const { ports } = this.#options;
+    this.#dialledSecret = secret;
     const { cluster } = this.#host;
     return new HubConnection(ports, {
       hello: { secret, version: build.version, abilities },
-      dial: (events) => ports.dialHub({ url: hub.url, authorities, timeoutMs: dialMsMax }, events),
+      dial: (events) => ports.dialHub({ url, authorities, timeoutMs: dialMsMax }, events),
       arriving: () => cluster.leader !== null && this.#host.peerSending(cluster.leader),
       ended: this.#conditions.check,
     });

@@ -4,7 +4,6 @@ import type { CallArguments, CallName, CallValues } from "../../peers/wire/mod.t
 
 export interface HubRoute {
   readonly connection: HubConnection;
-  readonly secret: string;
   /** False until the hub has confirmed that the token is for the copy's database. A request might reach another tenant before that. */
   isConfirmed: boolean;
   /** Resolves when the copy has this entry, or after a short while. */
@@ -17,8 +16,8 @@ export interface HubRoute {
 export class HubNetwork extends NoNetwork {
   /** Null between connections. */
   route: HubRoute | null = null;
-  /** The token under which each request's idempotency key was first sent. The hub would not recognize a retry under another. */
-  readonly #keySecrets = new WeakMap<object, string>();
+  /** The name of the token under which each request's idempotency key was first sent. The hub would not recognize a retry under another. */
+  readonly #keyTokens = new WeakMap<object, string | undefined>();
 
   override addressOf(): string {
     return "hub";
@@ -34,9 +33,10 @@ export class HubNetwork extends NoNetwork {
     if (route?.isConfirmed !== true) return { type: "unsent", reason: "this guest is not connected to its hub" };
     const key = statementsIn(args)?.requestOptions.options.once.idempotencyKey;
     if (key !== undefined) {
-      if ((this.#keySecrets.get(key) ?? route.secret) !== route.secret)
+      const token = route.connection.welcome?.name.split("#")[0];
+      if ((this.#keyTokens.get(key) ?? token) !== token)
         return { type: "failed", error: { type: "refused", message: "this guest's token changed during the request" } };
-      this.#keySecrets.set(key, route.secret);
+      this.#keyTokens.set(key, token);
     }
     const result = await route.connection.call(name, args, options);
     const index = writtenIndexOf(result);

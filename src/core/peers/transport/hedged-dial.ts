@@ -62,11 +62,11 @@ export class HedgedDial implements PeerSocket {
       },
       received: (bytes) => this.#events.received(bytes),
       drained: () => this.#events.drained(),
-      closed: (reason, isRefused) => {
+      closed: (reason, fault) => {
         if (!this.#attempts.has(number)) return;
-        if (number === this.#chosen || isRefused === true) {
+        if (number === this.#chosen || fault === "no-listener") {
           this.#choose(number);
-          this.#events.closed(reason, isRefused);
+          this.#events.closed(reason, fault);
         } else this.#attempts.delete(number);
       },
     };

@@ -113,9 +113,9 @@ export class KeyedPeers implements Peers {
     return {
       received: (bytes) => events.received(bytes),
       drained: () => events.drained(),
-      closed: (reason, isRefused) => {
+      closed: (reason, fault) => {
         this.#open.delete(socket());
-        events.closed(reason !== null && /tls: |^EOF$/.test(reason) ? this.#explain(reason) : reason, isRefused);
+        events.closed(reason !== null && /tls: |^EOF$/.test(reason) ? this.#explain(reason) : reason, fault);
       },
     };
   }

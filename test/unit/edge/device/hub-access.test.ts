@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readHubAccess } from "../../../../src/core/edge/device/hub-access.ts";
+import { type AskToken, HubCredentials } from "../../../../src/core/edge/device/hub-access.ts";
 import { adminToken } from "../../../support/cluster-key.ts";
 import { ports } from "../../../support/this-runtime.ts";
 
@@ -11,13 +11,15 @@ const pem = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
 
 /** Null stands for a missing file. */
-function read(token: string | Buffer | null, ca: string | null = pem) {
+async function read(token: string | Buffer | null, ca: string | null = pem, ask: AskToken | null = null) {
   const dir = mkdtempSync(join(tmpdir(), "quolite-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const hub = { url: "wss://hub", tokenFile: join(dir, "token"), caFile: join(dir, "ca") };
+  const hub = { urls: ["wss://hub"], tokenFile: join(dir, "token"), caFile: join(dir, "ca") };
   if (token !== null) writeFileSync(hub.tokenFile, token);
   if (ca !== null) writeFileSync(hub.caFile, ca);
-  return readHubAccess(ports.files, hub);
+  const credentials = new HubCredentials(hub, ask, { ...ports, log: { log: () => undefined } });
+  await credentials.read();
+  return { access: credentials.access, fault: credentials.fault };
 }
 
 test.for([
@@ -26,8 +28,8 @@ test.for([
   ["in the whole response", JSON.stringify({ name: "till", secret }, null, 4)],
   ["in UTF-16", utf16(`${secret}\r\n`)],
   ["in big-endian UTF-16", utf16(secret).swap16()],
-] as const)("finds the secret %s", ([, content]) => {
-  expect(read(content)).toEqual({ ok: true, value: { secret, authorities: pem } });
+] as const)("finds the secret %s", async ([, content]) => {
+  expect(await read(content)).toEqual({ fault: null, access: { secret, authorities: pem } });
 });
 
 test.for([
@@ -38,8 +40,18 @@ test.for([
   ["found 2", `${secret}\n${secret.replace("5", "6")}`, pem],
   ["failed to read -hub-ca-cert", secret, null],
   ["expected a PEM certificate", secret, secret],
-] as const)("says %j without quoting a secret", ([error, token, ca]) => {
-  const access = read(token, ca);
-  expect(access).toEqual({ ok: false, error: expect.stringContaining(error) });
+] as const)("says %j without quoting a secret", async ([error, token, ca]) => {
+  const access = await read(token, ca);
+  expect(access).toEqual({ access: null, fault: expect.stringContaining(error) });
   expect(JSON.stringify(access)).not.toMatch(/ql._\w/);
+});
+
+test.for<[string, () => unknown]>([
+  ["has failed: no network", () => Promise.reject(new Error(`no network for ${secret}`))],
+  ["must return a string, found undefined", () => undefined],
+  ["found 0", () => "token till exists"],
+])("says %j about a function", async ([fault, ask]) => {
+  const result = await read(null, pem, ask as AskToken);
+  expect(result).toEqual({ access: null, fault: expect.stringContaining(fault) });
+  expect(result.fault).not.toContain(secret);
 });

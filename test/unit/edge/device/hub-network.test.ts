@@ -13,7 +13,6 @@ test.each([
   const network = new HubNetwork();
   network.route = {
     connection: { welcome: { database }, call: async () => answer } as unknown as HubConnection,
-    secret: "qlt_1",
     isConfirmed: true,
     awaitCopy: async () => undefined,
     receives: async (index) => isReceived && index === answer.value.index,

@@ -1,6 +1,6 @@
 /** Machines in memory, with a clock that the test moves. Connections cut, delay or lose their bytes. */
 import { Prng } from "../../../../src/core/base/mod.ts";
-import type { Clock, PeerSocket, PeerSocketEvents, Peers, Timers } from "../../../../src/core/ports/mod.ts";
+import type { Clock, DialFault, PeerSocket, PeerSocketEvents, Peers, Timers } from "../../../../src/core/ports/mod.ts";
 
 interface Due {
   readonly atMs: number;
@@ -72,7 +72,8 @@ export class Loopback {
             return;
           }
           const accept = this.#listeners.get(address);
-          if (accept === undefined) pair.dialler.finish(`dial tcp ${address}: connect: connection refused`, true);
+          if (accept === undefined)
+            pair.dialler.finish(`dial tcp ${address}: connect: connection refused`, "no-listener");
           else if (!pair.dialler.isOver) {
             this.pairs.push(pair);
             pair.acceptor.events = accept(pair.acceptor);
@@ -172,12 +173,12 @@ class LoopbackSocket implements PeerSocket {
     if (!this.#harness.conduct.silent) this.#deliver(() => this.#pair.other(this).finish(null));
   }
 
-  finish(reason: string | null, isRefused = false): void {
+  finish(reason: string | null, fault?: DialFault): void {
     if (this.isOver) return;
     this.isOver = true;
     const at = this.#harness.pairs.indexOf(this.#pair);
     if (at >= 0) this.#harness.pairs.splice(at, 1);
-    this.events?.closed(reason, isRefused);
+    this.events?.closed(reason, fault);
   }
 
   #take(): void {
