@@ -2,10 +2,8 @@ import { present } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { LentPages } from "../../cluster/replication/mod.ts";
-import type { Timers } from "../../ports/mod.ts";
 import { type PageRequest, pagesPerChunk } from "../../storage/pages/mod.ts";
 import type { DatabaseView, MappedShape } from "../../storage/work/mod.ts";
-import { CopySlots } from "./copy-slots.ts";
 import type { ViewNews } from "./database-watch.ts";
 import type { Guest } from "./guest.ts";
 import type { GuestMemory } from "./guest-memory.ts";
@@ -30,7 +28,6 @@ interface SharedCopy extends DatabaseCopy {
 interface CopiesContext {
   readonly host: Pick<NodeHost, "snapshots">;
   readonly memory: Pick<GuestMemory, "bytesMax" | "charge">;
-  readonly timers: Timers;
   /** The answer arrives at `viewed`. */
   askForView(database: WatchedDatabase): void;
   /** Called when `hasRoom` may have become true. */
@@ -40,25 +37,21 @@ interface CopiesContext {
 /** The states of named databases that guests are copying. A guest can read only the one that it was offered. */
 export class DatabaseCopies {
   readonly #context: CopiesContext;
-  readonly #slots: CopySlots;
   readonly #copies = new Map<Guest, SharedCopy>();
   readonly #waiting = new Map<Guest, WatchedDatabase>();
   #viewBytes = 0;
 
   constructor(context: CopiesContext) {
     this.#context = context;
-    this.#slots = new CopySlots(context.timers, context.freed);
   }
 
   get hasRoom(): boolean {
-    return this.#slots.hasSlot && this.#viewBytes < this.#context.memory.bytesMax * memoryShare;
+    return this.#viewBytes < this.#context.memory.bytesMax * memoryShare;
   }
 
   /** Begins a copy of the present state or a later one. Resolves to null if that is impossible before the signal aborts. */
   async begin(guest: Guest, database: WatchedDatabase, signal: StopSignal): Promise<DatabaseCopy | null> {
-    this.end(guest);
     if (!this.hasRoom || signal.aborted) return null;
-    this.#slots.take(guest);
     const isCurrent = (copy: SharedCopy): boolean =>
       copy.database === database && copy.version === database.version && !copy.lent.isReleased();
     const shared = this.#copies.values().find(isCurrent);
@@ -66,9 +59,7 @@ export class DatabaseCopies {
     this.#waiting.set(guest, database);
     this.#context.askForView(database);
     await database.until(() => !this.#waiting.has(guest), signal);
-    const copy = this.#copies.get(guest) ?? null;
-    if (copy === null) this.end(guest);
-    return copy;
+    return this.#copies.get(guest) ?? null;
   }
 
   /** Gives the guests that wait for a database their copy. */
@@ -105,7 +96,6 @@ export class DatabaseCopies {
     const copy = this.#copies.get(guest);
     this.#copies.delete(guest);
     this.#waiting.delete(guest);
-    this.#slots.free(guest);
     if (copy === undefined || --copy.guests > 0) return;
     copy.lent.release();
     this.#charge(-copy.view.roles.byteLength);

@@ -12,9 +12,9 @@ import type { Compression } from "../../ports/mod.ts";
 import { oneDatabaseRefusals } from "../../service/mod.ts";
 import { summaryOf } from "../../sql/request/mod.ts";
 import { refusal as refusalReply } from "../../sql/results/mod.ts";
-import { type DatabaseFeed, hubMember } from "./database-feed.ts";
+import { hubMember } from "./database-source.ts";
+import { type Feed, notNow } from "./feed.ts";
 import type { Guest } from "./guest.ts";
-import { type GuestFeed, notNow } from "./guest-feed.ts";
 import { checkStatements, onlyAtHub } from "./guest-statements.ts";
 import { LeaderShare } from "./leader-share.ts";
 import { outboxStatements, unpackBatch } from "./outbox-batches.ts";
@@ -38,16 +38,12 @@ export const leaderShares = (): LeaderShares => ({
   others: new LeaderShare(),
 });
 
-/** The source of a guest's copy: this node's log, or the pages of one database. */
-export type Feed = Pick<DatabaseFeed, "follow" | "describe" | "pages" | "keepCopy" | "currentIndex" | "latestIndex">;
-
 export interface CallContext {
   readonly host: NodeHost;
   readonly peers: Pick<CallHandler, "called">;
-  readonly feed: GuestFeed;
+  readonly feed: Feed;
   readonly shares: LeaderShares;
   readonly compression: Compression;
-  feedOf(guest: Guest): Feed;
   /** Resolves to whether this node now has every earlier commit. */
   catchUp(): Promise<boolean>;
 }
@@ -69,9 +65,9 @@ type Handlers = { readonly [N in CallName]?: Handler<N> };
 
 /** The calls that every guest may make. They must tell a guest of one database nothing about another, nor about the cluster's members. */
 const handlers: Handlers = {
-  follow: ({ feedOf }, guest, { args }) => feedOf(guest).follow(guest, args),
-  "snapshot-describe": ({ feedOf }, guest, { args }) => feedOf(guest).describe(guest, args),
-  "snapshot-ask": ({ feedOf }, guest, { args }) => feedOf(guest).pages(guest, args),
+  follow: ({ feed }, guest, { args }) => feed.follow(guest, args),
+  "snapshot-describe": ({ feed }, guest, { args }) => feed.describe(guest, args),
+  "snapshot-ask": ({ feed }, guest, { args }) => feed.pages(guest, args),
   "snapshot-receipts": unsupported,
   abilities: async () => ({ type: "answered", value: { names: abilities }, body: null }),
   "read-index": readIndex,
@@ -141,8 +137,8 @@ export class GuestCalls {
 }
 
 /** Resolves to an index of the guest's log that includes every earlier commit, or to null if that is unknown now. */
-const indexAfterCatchUp = async ({ feedOf, catchUp }: CallContext, guest: Guest): Promise<LogIndex | null> =>
-  (await catchUp()) ? feedOf(guest).currentIndex(guest) : null;
+const indexAfterCatchUp = async ({ feed, catchUp }: CallContext, guest: Guest): Promise<LogIndex | null> =>
+  (await catchUp()) ? feed.currentIndex(guest) : null;
 
 async function readIndex(context: CallContext, guest: Guest): Promise<OutgoingReply<"read-index">> {
   const index = await indexAfterCatchUp(context, guest);
@@ -184,7 +180,7 @@ async function statements(
   const reply = await atLeader(context, guest, checked, mayWait ? "writes" : "others");
   if (reply.type !== "answered" || reply.value.type !== "json" || kind.isReadOnly) return reply;
   const hasWrite = ledTerm === host.cluster.term || (await context.catchUp());
-  const index = hasWrite ? await context.feedOf(guest).currentIndex(guest) : null;
+  const index = hasWrite ? await context.feed.currentIndex(guest) : null;
   return { ...reply, value: { ...reply.value, index: index ?? unknownIndex } };
 }
 

@@ -1,9 +1,8 @@
-import { joinBytes, type LogIndex, logIndex, Turnover } from "../../base/mod.ts";
+import { type LogIndex, logIndex, Turnover } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
+import { EntryMessage, messageBytesMax } from "./entry-message.ts";
 
-/** Limits for one message and one read: as it is sent, and once its deltas are whole pages again. A larger entry travels alone. */
-export const messageBytesMax = { sent: 1024 * 1024, whole: 4 * 1024 * 1024 } as const;
 /** Reads occupy the engine's thread, so they pause for long enough to leave it to writes most of the time. */
 const readBytesPerMs = 20_000;
 /** The memory that a cached entry takes beside its bytes. */
@@ -13,11 +12,6 @@ interface CachedEntry {
   /** Null if the entry replaces the whole database, which a guest gets as a snapshot. */
   readonly bytes: Uint8Array<ArrayBuffer> | null;
   readonly logBytes: number;
-}
-
-interface EncodedEntries {
-  readonly count: number;
-  readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
 const memoryOf = ({ bytes }: CachedEntry): number => entryBytes + (bytes?.length ?? 0);
@@ -40,19 +34,13 @@ export class GuestEntries {
   }
 
   /** Returns as many entries as fit into a message. There are none if only a snapshot can replace the first. */
-  async between(first: LogIndex, last: LogIndex): Promise<EncodedEntries> {
-    const parts: Uint8Array<ArrayBuffer>[] = [];
-    let bytes = 0;
-    let logBytes = 0;
+  async between(first: LogIndex, last: LogIndex, bytesMax: number): Promise<EntryMessage> {
+    const message = new EntryMessage(bytesMax);
     for (let index = first; index <= last; index = logIndex(index + 1)) {
       const entry = this.#cache.get(index) ?? (await this.#load(index, last));
-      if (entry === undefined || entry.bytes === null) break;
-      bytes += entry.bytes.length;
-      logBytes += entry.logBytes;
-      if (parts.length > 0 && (bytes > messageBytesMax.sent || logBytes > messageBytesMax.whole)) break;
-      parts.push(entry.bytes);
+      if (entry === undefined || entry.bytes === null || !message.add(entry.bytes, entry.logBytes)) break;
     }
-    return { count: parts.length, bytes: joinBytes(parts) };
+    return message;
   }
 
   /** Evicts the entries that were read before the previous call. */

@@ -1,14 +1,5 @@
 import { hashOfSecret, type Recognition } from "../../auth/mod.ts";
-import {
-  type LogFields,
-  type LogIndex,
-  logFields,
-  logIndex,
-  memoryShare,
-  nodeId,
-  type Outcome,
-  present,
-} from "../../base/mod.ts";
+import { type LogFields, logFields, memoryShare, nodeId, type Outcome, present } from "../../base/mod.ts";
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { GuestConnection, type GuestPorts, type IncomingCall, type OutgoingReply } from "../../peers/transport/mod.ts";
@@ -23,10 +14,9 @@ import {
 } from "../../ports/mod.ts";
 import type { GuestCounts, GuestRow, LocalGuests } from "../../service/mod.ts";
 import { decideAdmission, isTokenSecret, judgeAgain, notCurrent } from "./admission.ts";
-import { DatabaseFeed } from "./database-feed.ts";
+import { Feed, notNow } from "./feed.ts";
 import { type Guest, type GuestDatabase, GuestProgress } from "./guest.ts";
-import { type CallContext, type Feed, GuestCalls, leaderShares } from "./guest-calls.ts";
-import { GuestFeed, notNow } from "./guest-feed.ts";
+import { type CallContext, GuestCalls, leaderShares } from "./guest-calls.ts";
 import { GuestMemory } from "./guest-memory.ts";
 
 const guestsMax = 2_000;
@@ -71,8 +61,6 @@ export class Guests implements LocalGuests {
   #refusals = 0;
   /** Null until the first guest is admitted. */
   #context: CallContext | null = null;
-  /** Null until the first guest of one database is admitted. */
-  #databaseFeed: DatabaseFeed | null = null;
 
   constructor(services: HubServices, options: GuestsOptions) {
     this.#services = services;
@@ -80,10 +68,7 @@ export class Guests implements LocalGuests {
     this.#connectionLog = new LimitedLog("connections", options.log, options.ports.timers);
     this.#refusalLog = new LimitedLog("refusals", options.log, options.ports.timers);
     const bytesMax = memoryShare(options.config.memoryBytesMax, memoryBytes.most, memoryBytes.least);
-    this.#memory = new GuestMemory(bytesMax, () => {
-      this.#context?.feed.wake();
-      this.#databaseFeed?.wake();
-    });
+    this.#memory = new GuestMemory(bytesMax, () => this.#context?.feed.wake());
   }
 
   expireCache(): void {
@@ -109,7 +94,7 @@ export class Guests implements LocalGuests {
     const nowMs = host.nowMs();
     const rows = Array.from(this.#admitted, ([connection, guest]) => {
       const { name, token, database, version, connectedMs, progress } = guest;
-      const commitIndex = this.#goalOf(guest);
+      const commitIndex = this.#feed.goalOf(guest);
       return {
         name,
         token,
@@ -203,25 +188,14 @@ export class Guests implements LocalGuests {
     const { host, peers, tokens } = this.#services;
     const catchUp = async (): Promise<boolean> => (await tokens?.catchUp()) === true;
     const guests = (): number => this.#admitted.size;
-    const feedContext = { host, memory: this.#memory, guests, catchUp };
-    const feed = new GuestFeed(feedContext, this.#options.ports);
-    const feedOf = ({ database }: Guest): Feed => {
-      if (database === null) return feed;
-      const log = (text: string): void => this.#refusalLog.add(text, text);
-      this.#databaseFeed ??= new DatabaseFeed({ ...feedContext, feed, log }, this.#options.ports);
-      return this.#databaseFeed;
-    };
+    const log = (text: string): void => this.#refusalLog.add(text, text);
+    const feed = new Feed({ host, memory: this.#memory, guests, catchUp, log }, this.#options.ports);
     const { compression } = this.#options.ports;
-    return { host, peers, feed, feedOf, catchUp, shares: leaderShares(), compression };
+    return { host, peers, feed, catchUp, shares: leaderShares(), compression };
   }
 
-  /** Returns the index that a guest's copy should have. A guest whose database is still being scanned counts as behind. */
-  #goalOf(guest: Guest): LogIndex {
-    return this.#feedOf(guest).latestIndex(guest) ?? logIndex(guest.progress.index + 1);
-  }
-
-  #feedOf(guest: Guest): Feed {
-    return present(this.#context, "a guest was admitted").feedOf(guest);
+  get #feed(): Feed {
+    return present(this.#context, "a guest was admitted").feed;
   }
 
   /** The token may have been withdrawn while `follow` waited, and then the guest must not get the news. */
@@ -257,10 +231,10 @@ export class Guests implements LocalGuests {
       receivedAtMs = connection.receivedAtMs;
       if (connection.isCongested) {
         connection.readAhead(checkIntervalMs);
-        this.#feedOf(guest).keepCopy(guest);
+        this.#feed.keepCopy(guest);
       }
       outdatedChecks = this.#isCurrent ? 0 : outdatedChecks + 1;
-      guest.progress.measureLagMs(this.#goalOf(guest), host.nowMs());
+      guest.progress.measureLagMs(this.#feed.goalOf(guest), host.nowMs());
       if (!token.ok && token.error.type === "refused") connection.end(token.error.reason);
       else if (silentChecks >= silentChecksMax) connection.end("no sign of life");
       else if (outdatedChecks >= outdatedChecksMax) connection.end("this node has no leader, or lags behind it");

@@ -1,14 +1,10 @@
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { type DatabaseIdentity, logIndex } from "../../../../src/core/base/mod.ts";
 import { StopSwitch } from "../../../../src/core/base/streams/mod.ts";
 import type { NodeHost } from "../../../../src/core/cluster/host/mod.ts";
 import { DatabaseCopies } from "../../../../src/core/edge/hub/database-copies.ts";
 import type { Guest } from "../../../../src/core/edge/hub/guest.ts";
 import { WatchedDatabase } from "../../../../src/core/edge/hub/watched-database.ts";
-import { fakePorts } from "./fake-ports.ts";
-
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => void vi.useRealTimers());
 
 const pageCount = 1_000;
 const viewBytes = 4 * pageCount;
@@ -32,7 +28,6 @@ function startCopies(bytesMax: number) {
   const copies: DatabaseCopies = new DatabaseCopies({
     host: { snapshots: { lendPages } } as unknown as NodeHost,
     memory: { bytesMax, charge },
-    timers: fakePorts.timers,
     askForView: (database) => {
       const view = { root: 2, layers: [1], roles: new Uint32Array(pageCount) };
       copies.viewed(database, { type: "view", id: database.target.id, at: logIndex(1), view });
@@ -45,15 +40,6 @@ function startCopies(bytesMax: number) {
   };
   return { copies, held, begin };
 }
-
-test("eight databases are copied at once, and the ninth waits until they are slow", async () => {
-  const { held, begin } = startCopies(2 ** 30);
-  for (let id = 1; id <= 8; id++) expect(await begin(newDatabase(id))).not.toBeNull();
-  expect(await begin(newDatabase(9))).toBeNull();
-  expect(held).toEqual({ pins: 8, bytes: 8 * viewBytes });
-  await vi.advanceTimersByTimeAsync(30_000);
-  expect(await begin(newDatabase(9))).not.toBeNull();
-});
 
 test("guests of one state share its memory and its pin, and no copy begins beyond an eighth of the budget", async () => {
   const { copies, held, begin } = startCopies(8 * 2 * viewBytes);

@@ -14,13 +14,13 @@ test("entries for guests expire after a whole interval, and are then read again"
     committedEntries.entriesRead(message.jobId, { ...batch, bytes: new Uint8Array(10_000) });
   });
   const entries = new GuestEntries({ committedEntries, isOpen: true }, fakePorts.timers, 16e6);
-  const get = (index: number) => entries.between(logIndex(index), logIndex(index));
+  const get = (index: number) => entries.between(logIndex(index), logIndex(index), 2 ** 20);
   for (let index = 1; index <= 600; index++) {
     await get(index);
     if (index % 200 === 0) entries.expire();
   }
   await get(401);
   expect(reads).toBe(600);
-  expect(await get(400)).toMatchObject({ count: 1 });
+  expect(await get(400)).toMatchObject({ sizes: [10_000] });
   expect(reads).toBe(601);
 });

@@ -2,8 +2,6 @@ import type { LogIndex } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { LentSnapshot } from "../../cluster/replication/mod.ts";
 import type { Snapshot } from "../../consensus/raft/mod.ts";
-import type { Timers } from "../../ports/mod.ts";
-import { CopySlots } from "./copy-slots.ts";
 import type { Guest } from "./guest.ts";
 
 /** Copies that begin within this time share a snapshot, and so the work of compressing it. */
@@ -17,32 +15,22 @@ interface SharedSnapshot {
 }
 
 /** The snapshots that guests are copying. A guest can read only the one that it was offered, and pins it only while it is connected. */
-export class GuestCopies {
+export class LogCopies {
   readonly #host: NodeHost;
   readonly #copies = new Map<Guest, SharedSnapshot>();
-  readonly #slots: CopySlots;
   #newest: SharedSnapshot | null = null;
 
-  constructor(host: NodeHost, timers: Timers, slotFreed: () => void) {
+  constructor(host: NodeHost) {
     this.#host = host;
-    this.#slots = new CopySlots(timers, slotFreed);
-  }
-
-  get hasSlot(): boolean {
-    return this.#slots.hasSlot;
   }
 
   /** Begins a copy that is newer than the guest's. Resolves to null if that is impossible now. */
   async offer(guest: Guest): Promise<Snapshot | null> {
-    this.end(guest);
-    const shared = this.hasSlot && !guest.gone.aborted ? this.#snapshotAfter(guest.progress.index) : null;
+    const shared = this.#snapshotAfter(guest.progress.index);
     if (shared === null) return null;
     shared.guests++;
     this.#copies.set(guest, shared);
-    this.#slots.take(guest);
-    if ((await shared.lent.shape) !== null) return shared.offer;
-    this.end(guest);
-    return null;
+    return (await shared.lent.shape) === null ? null : shared.offer;
   }
 
   /** Returns the snapshot that a guest is copying, if it has this index. */
@@ -59,7 +47,6 @@ export class GuestCopies {
     const shared = this.#copies.get(guest);
     if (shared === undefined) return;
     this.#copies.delete(guest);
-    this.#slots.free(guest);
     if (--shared.guests === 0) shared.lent.release();
   }
 
