@@ -406,7 +406,17 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["config", "auth", "consensus/node", "storage/threads", "peers/transport", "service"],
   },
   "edge/device": {
-    modules: ["base", "base/streams", "ports", "config", "consensus/raft", "peers/wire", "peers/transport"],
+    modules: [
+      "base",
+      "base/streams",
+      "ports",
+      "config",
+      "consensus/raft",
+      "peers/wire",
+      "peers/transport",
+      "service",
+      "sql/results",
+    ],
     types: ["cluster/host", "cluster/membership"],
   },
   "edge/outbox": {

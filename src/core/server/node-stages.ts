@@ -70,6 +70,8 @@ export interface NodeBase extends Required<NodeServerOptions> {
   readonly webhook: ChangesWebhook;
   readonly queue: QueuedWrites;
   readonly service: ClientService;
+  /** `service` as clients get it, which on a guest refuses what only the hub can do. */
+  readonly served: Service;
   /** Logs a line under the program's name. */
   say(text: string): void;
 }

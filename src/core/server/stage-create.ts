@@ -1,4 +1,5 @@
 import { stopOnDamage, withKnownVoters } from "../cluster/copy/mod.ts";
+import { deviceService } from "../edge/device/mod.ts";
 import { QueuedWrites } from "../requests/queue/mod.ts";
 import { Backups } from "./backups.ts";
 import { CallerThreads } from "./caller-threads.ts";
@@ -49,6 +50,7 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
     () => (missingKey.fatalError === null ? (stages.built?.services ?? null) : null),
     () => stages.forming?.outbox ?? null,
   );
+  const holdsOneDatabase = (): boolean => stages.built?.host.copy.scope.type === "one-database";
   return {
     ...parts,
     ports,
@@ -63,6 +65,7 @@ export function create(options: NodeServerOptions, life: NodeLife, stages: Reado
     owned,
     missingKey,
     service,
+    served: config.hub === null ? service : deviceService(service, holdsOneDatabase),
     say: (text) => log.log(system.program, text),
   };
 }

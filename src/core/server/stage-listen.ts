@@ -42,7 +42,7 @@ function apiOptions(base: NodeBase, { credentials, keys }: Prepared): HttpApiOpt
     ports,
     config,
     log,
-    service,
+    service: base.served,
     credentials,
     keys,
     monitoring,

@@ -3,6 +3,7 @@ import { createHasher, done, failed, type Hasher, type Outcome } from "../base/m
 import { createJoinAddresses } from "../cluster/discovery/mod.ts";
 import { apiUrlOf } from "../cluster/host/mod.ts";
 import { type HubConfig, readNamedFile } from "../config/mod.ts";
+import { HubCredentials, HubFollower, HubNetwork } from "../edge/device/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
 import type { QueryLogSettings } from "../sql/statistics/mod.ts";
 import { GuestOutbox } from "./guest-outbox.ts";
@@ -106,7 +107,6 @@ async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecur
 
 async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Promise<Outcome<PeerAccess>> {
   const { ports, log, life } = base;
-  const { HubFollower, HubNetwork, HubCredentials } = await import("../edge/device/mod.ts");
   const network = new HubNetwork();
   const followHub: PeerAccess["followHub"] = (built, { ownerId }) => {
     const { host } = built;
