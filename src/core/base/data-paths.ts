@@ -31,6 +31,8 @@ export const patchDraftFile = "patch.tmp";
 export const patchNameOf = (image: string): string => image.replace(/\.sqlite$/, ".patch");
 export const imageNameOf = (patch: string): string => patch.replace(/\.patch$/, ".sqlite");
 export const isPatchName = (name: string): boolean => name.endsWith(".patch");
+/** What a hub has confirmed to a guest's outbox, and whether it has lost any of that. */
+export const confirmedWritesFile = "confirmed-writes";
 export const logDir = (dir: string): string => `${dir}/log`;
 
 /** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
@@ -107,6 +109,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [savedNames.replacement, "saved"],
     [savedNames.recovery, "saved"],
     [lostDatabasesFile, "saved"],
+    [confirmedWritesFile, "outbox"],
     [/^(?:replaced|before-recovery)\.new$/, "local"],
     [erasuresFile, "local"],
     [erasureDraftFile, "local"],
@@ -114,7 +117,7 @@ const layout: Record<Directory, readonly Row[]> = {
     [/^reserve(?:-spent|\.tmp)?$/, "local"],
     [/^(?:fetch|patch|temporary-[\da-f]+)\.tmp$/, "local"],
     [/^pending(?:-quick)?\.tmp(?:-rows)?$/, "local"],
-    [/^(?:upload|vacuum|transaction)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
+    [/^(?:upload|vacuum|transaction|overlay)-\d+(?:-\d+)?\.tmp(?:-rows)?$/, "local"],
   ],
   raft: [
     [/^(?:superseded|damaged|set-aside|misfit|reassigned)$/, "mark"],

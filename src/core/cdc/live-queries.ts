@@ -91,6 +91,12 @@ export class LiveQueries {
     return textReply({ code: "INVALID_REQUEST", message: refused.result?.errorText ?? "" });
   }
 
+  /** Call when results in the default database may have changed without a commit. */
+  refreshDefault(): void {
+    for (const query of this.#queries.values()) query.isOutdated ||= query.options.target.database === undefined;
+    if (this.#queries.size > 0) this.#plan(0);
+  }
+
   #isFullFor(database: string | null): boolean {
     // A database with few results may use the budget's headroom.
     if (this.#memory.heldBy(database) < this.#resultBytesMax / 8) return false;
@@ -198,7 +204,7 @@ export class LiveQueries {
   /** Runs the queries with these options, all on the same snapshot. */
   async #run(queries: readonly LiveQuery[], options: RequestOptions["options"]): Promise<void> {
     this.#runs++;
-    for (const query of queries) query.isRunning = true;
+    for (const query of queries) query.began();
     const texts = queries.map(({ sql }) => sql);
     const outcome = await this.#node.reads.run(texts, withTimeout(options, runMsMax));
     this.#runs--;

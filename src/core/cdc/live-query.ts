@@ -33,6 +33,8 @@ export class LiveQuery {
   isRunning = false;
   /** Whether the result may be out of date. */
   isStale = true;
+  /** The same after a change that is not a commit. A run that has already begun doesn't make up for it. */
+  isOutdated = false;
   /** The memory reserved for the result and its list of pages. */
   readonly memory: Reservation;
   readonly #hasher: Hasher;
@@ -60,7 +62,7 @@ export class LiveQuery {
   get dueMs(): number {
     if (this.isRunning || this.#isCanceled) return Number.POSITIVE_INFINITY;
     const intervalMs = this.#least((watcher) => watcher.intervalMs);
-    const refreshMs = this.isStale ? 0 : this.#least((watcher) => watcher.refreshMs);
+    const refreshMs = this.isStale || this.isOutdated ? 0 : this.#least((watcher) => watcher.refreshMs);
     return this.#endedMs + Math.max(intervalMs, restFactor * this.#tookMs, refreshMs);
   }
 
@@ -72,6 +74,12 @@ export class LiveQuery {
   /** Compares page 1, as it is at `index`, with the one that the query saw. */
   checkFirstPage(firstPage: bigint, index: LogIndex): void {
     this.isStale ||= index > this.#index && firstPage !== this.#firstPage;
+  }
+
+  began(): void {
+    this.isRunning = true;
+    this.isStale ||= this.isOutdated;
+    this.isOutdated = false;
   }
 
   /** Records the outcome of a run. */

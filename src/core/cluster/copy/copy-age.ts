@@ -5,6 +5,7 @@
  * commit, together with all that have followed. Heartbeats save nothing, so that an idle node leaves its disk alone. After a crash,
  * the age therefore counts from the last commit or change of leader, and may be too high.
  */
+import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { ClusterNode, ClusterState } from "../../consensus/node/mod.ts";
 import { isOnlyVoter } from "../../consensus/raft/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
@@ -22,6 +23,8 @@ export interface AgedNode {
 type CopyPorts = Pick<RuntimePorts, "clock" | "timers">;
 
 export class CopyAge {
+  /** The node starts with at least this commit index after a power cut. */
+  durableIndex: LogIndex = logIndex(0);
   readonly #owner: AgedNode;
   readonly #ports: CopyPorts;
   /** When the copy was last known to be current, by both clocks. Null if that is unknown. */
@@ -54,6 +57,7 @@ export class CopyAge {
 
   recovered(mark: CommitMark | null): void {
     this.#saved = mark;
+    this.durableIndex = mark?.index ?? this.durableIndex;
     const unixMs = mark?.currentAtMs ?? null;
     if (unixMs === null) return;
     const { clock } = this.#ports;
@@ -75,6 +79,7 @@ export class CopyAge {
   }
 
   saved(): void {
+    this.durableIndex = this.#saved?.index ?? this.durableIndex;
     if (this.#state === "closed") return;
     const isOutdated = this.#state === "saving-outdated";
     this.#state = "idle";

@@ -4,7 +4,7 @@
  * A copy may have the only trace of acknowledged writes, so no copy ever replaces another, and only the operator deletes
  * one. `data-paths.ts` has the patterns of their names.
  */
-import { dataPaths, present } from "../../base/mod.ts";
+import { dataPaths, type LogIndex, present } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
@@ -32,18 +32,19 @@ export const savedCopyRules = {
 
 const chunkBytes = 1024 * 1024;
 
-/** Durably saves this node's database as a SQLite file. Resolves to its path. Throws FileError. */
+/** Durably saves this node's database as a SQLite file, by default in its newest state. Resolves to its path. Throws FileError. */
 export async function saveDatabase(
   snapshots: SnapshotServer,
   files: Files,
   dataDir: string,
   cause: "replacement" | "recovery",
+  at?: LogIndex,
 ): Promise<string> {
   const { stem, naming } = savedCopyRules[cause].file;
   // This comes first, so that an erasure which is rewriting the earlier copy finds it gone long before its name is in use again.
   if (naming === "newest") numberEarlierCopy(files, dataDir, stem);
   const scratch = `${dataDir}/${stem}.new`;
-  const snapshot = present(snapshots.open(), "a snapshot is available");
+  const snapshot = present(snapshots.open(at), "a snapshot is available");
   const { pageCount, pageSize, checksum } = snapshot;
   const path = `${dataDir}/${stem}${naming === "checksum" ? `-${checksum.toString(16)}` : ""}.sqlite`;
   const file = files.open(scratch, "create");

@@ -9,6 +9,7 @@ import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import {
   type CancelTokenPool,
   FrameHistory,
+  type OverlaySource,
   ReaderPool,
   type ReaderPoolEvents,
   type ReaderPoolOptions,
@@ -72,6 +73,8 @@ export class OpenStore {
   /** The database file as the newest checkpoint left it. */
   checkpointBase: BaseShape | null = null;
   otherReaders: OtherReaders | null = null;
+  /** Null except on a guest whose reads see its pending writes. */
+  overlays: OverlaySource | null = null;
   readonly #loadWatchers = new Set<() => void>();
   #lastCommitMs = 0;
 

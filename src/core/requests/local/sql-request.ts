@@ -1,7 +1,8 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import { type Caller, housekeeper, OwnSql, type RequestOptions } from "../../service/mod.ts";
 import type { ValuesKind } from "../../sql/kinds/mod.ts";
-import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
+import type { OverlaySource } from "../../storage/threads/mod.ts";
+import type { Overlay, SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import { type LocalReply, withoutLeader } from "./refusal-reply.ts";
 
@@ -22,6 +23,8 @@ interface WorkTerms {
   readonly isBarrier?: boolean;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
     Partial<Pick<RequestOptions, "timeoutMs" | "slotTimeoutMs" | "isForSession" | "mayMove" | "mayUseLeader">>;
+  /** What a read of the node itself sees in place of the newest snapshot. */
+  readonly overlay?: Overlay;
   /** Receives the results of live queries. The reply is empty then. */
   watched?(results: WatchedResults): void;
   /** True for a run of several live queries. */
@@ -48,6 +51,16 @@ export const forSession = <Call extends SqlRequest>(work: Call): Call => ({
 
 export const isForSession = (work: SqlRequest): boolean =>
   work.kind.isOfStream && work.requestOptions.isForSession === true;
+
+/** Returns the source of the overlay that a read has to see, or null if it reads the database itself, as the node's own SQL does. */
+export function overlaysFor(
+  { overlays }: { readonly overlays: OverlaySource | null },
+  { kind, requestOptions }: SqlRequest | ValuesWork,
+  caller: ConnectionInfo | null,
+): OverlaySource | null {
+  if (overlays?.isInUse !== true || requestOptions.options.target.database !== undefined) return null;
+  return kind.type === "watch" || (kind.type === "statements" && caller !== housekeeper) ? overlays : null;
+}
 
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ kind, requestOptions }: SqlRequest): boolean =>

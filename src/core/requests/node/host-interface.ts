@@ -1,7 +1,13 @@
 /** What the host and the requests know of each other. The host is built first, and has no other way to reach a request. */
 import type { NodeEffect } from "../../consensus/node/mod.ts";
 import type { StatementReport } from "../../sql/statistics/mod.ts";
-import type { ReaderPool, ShortReads, StorageMetrics, StorageThreads } from "../../storage/threads/mod.ts";
+import type {
+  OverlaySource,
+  ReaderPool,
+  ShortReads,
+  StorageMetrics,
+  StorageThreads,
+} from "../../storage/threads/mod.ts";
 import type { PackedResults } from "../../storage/work/mod.ts";
 import type { RecentWrites } from "../deduplication/mod.ts";
 import type { ForwardingHost } from "../forwarding/mod.ts";
@@ -66,6 +72,7 @@ export interface RequestsHost extends Pick<ForwardingHost, Delegated> {
   readonly store: ForwardingHost["store"] & {
     readonly pool: ReaderPool;
     readonly shortReads: ShortReads;
+    readonly overlays: OverlaySource | null;
     readonly recent: RecentWrites;
   };
   readonly threads: Pick<StorageThreads, "inline" | "toEngine">;

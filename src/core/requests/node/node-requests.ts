@@ -11,7 +11,7 @@ import type { NodeEvent, ReadConsistency } from "../../consensus/node/mod.ts";
 import { type Clock, LimitedLog, type Logger } from "../../ports/mod.ts";
 import { housekeeper } from "../../service/mod.ts";
 import { type StatementReport, StatementTable } from "../../sql/statistics/mod.ts";
-import type { CancelTokenPool, ReaderPool, ShortReads } from "../../storage/threads/mod.ts";
+import type { CancelTokenPool, OverlaySource, ReaderPool, ShortReads } from "../../storage/threads/mod.ts";
 import type { PackedResults, ToBackground } from "../../storage/work/mod.ts";
 import { StatementLog } from "../audit/mod.ts";
 import { AutomaticKeys, type RecentWrites } from "../deduplication/mod.ts";
@@ -280,6 +280,10 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
 
   get shortReads(): ShortReads {
     return this.#host.store.shortReads;
+  }
+
+  get overlays(): OverlaySource | null {
+    return this.#host.store.overlays;
   }
 
   get recent(): RecentWrites {

@@ -39,11 +39,13 @@ export class DirectReads {
     database?: string,
     consistency?: Consistency,
   ): Promise<DirectRow[] | null> {
-    if (!this.#isPossible(consistency)) return null;
+    if (!this.#isPossible(database, consistency)) return null;
     if (!this.#isLoaded) await this.#host.shortReads.load();
     this.#isLoaded = true;
     await this.turn();
-    return this.#isPossible(consistency) ? this.#host.shortReads.query({ sql, values, database }, this.#limitMs) : null;
+    return this.#isPossible(database, consistency)
+      ? this.#host.shortReads.query({ sql, values, database }, this.#limitMs)
+      : null;
   }
 
   /** Yields to the event loop if reads have occupied the thread for `turnMs`. */
@@ -57,8 +59,9 @@ export class DirectReads {
     } else if (nowMs - this.#turnSinceMs >= turnMs) await yieldToEvents(this.#timers);
   }
 
-  #isPossible(consistency?: Consistency): boolean {
+  #isPossible(database: string | undefined, consistency?: Consistency): boolean {
     const { isOpen, cluster } = this.#host;
+    if (isOpen && database === undefined && this.#host.store.overlays?.isInUse === true) return false;
     if (consistency?.level === "none") return isOpen && this.#host.mayReadNow(consistency);
     return isOpen && cluster.role === "leader" && isOnlyVoter(cluster.configuration, cluster.id);
   }

@@ -94,9 +94,11 @@ export class Subscriptions {
         },
         catchUp: (caller: Caller) => catchUp(service, caller),
       };
+      const queries = new cdc.LiveQueries(watched, { clock, timers, hasher }, streams, resultBytes);
+      host.store.overlays?.watch(() => queries.refreshDefault());
       return {
         streams,
-        queries: new cdc.LiveQueries(watched, { clock, timers, hasher }, streams, resultBytes),
+        queries,
         changes: new cdc.ChangeStreams(followed, { timers, log }, streams, share(eventBytesMax, eventBytesLeast)),
         cluster: new cdc.ClusterStreams(clusterWatch, timers, streams),
       };

@@ -52,7 +52,7 @@ const otherDatabase: Failure = {
   message: "The stream has expired: it began in another database, or in one that has lost this name",
 };
 const noStatement: Failure = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
-const manyStatements: Failure = {
+export const manyStatements: Failure = {
   code: "SQL_MANY_STATEMENTS",
   message: "the text has more than one SQL statement: send one statement at a time",
 };

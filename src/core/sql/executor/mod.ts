@@ -1,5 +1,6 @@
 /** sql/executor: runs the statements of a request by the rules of rqlite or Hrana. */
 export { analyse } from "./analyse.ts";
+export { compileError } from "./compile-write.ts";
 export * from "./direct-runner.ts";
 export { bodyAfterRollback, replyAfterEnd } from "./ended-transaction.ts";
 export {

@@ -53,8 +53,11 @@ interface KindOf<Type, Format = null> {
 
 /** Statements as a client sends them, which run and return results. The node's own SQL has these kinds too. */
 export type ClientSqlKind<Format = BodyFormat> = KindOf<"statements", Format>;
-/** `analyse` is `/db/sql`, which runs nothing. `check` only validates the body. `watch` runs live queries (`runWatched`). */
-export type SqlKind = ClientSqlKind | KindOf<"analyse" | "check" | "watch", BodyFormat>;
+/**
+ * `analyse` is `/db/sql`, which runs nothing. `check` only validates the body. `watch` runs live queries (`runWatched`). The last two take
+ * writes of a guest's outbox: `compile` checks one against the schema, and `extend` runs some on an `Overlay`.
+ */
+export type SqlKind = ClientSqlKind | KindOf<"analyse" | "check" | "watch" | "compile" | "extend", BodyFormat>;
 /** A `DatabaseCommand`, as JSON because followers forward it. */
 export type CatalogKind = KindOf<"catalog">;
 /** A commit by changed pages. It never leaves the leader. */
@@ -112,6 +115,8 @@ interface Kinds {
   readonly analyse: Readonly<Record<"json" | "text", SqlKind>>;
   readonly check: SqlKind;
   readonly watch: SqlKind;
+  readonly compile: SqlKind;
+  readonly extend: SqlKind;
   readonly catalog: CatalogKind;
   readonly commit: CommitKind;
   readonly record: ReplayKind;
@@ -126,6 +131,8 @@ export const kinds: Kinds = {
   analyse: { json: kind("analyse", "query", "json"), text: kind("analyse", "query", "text") },
   check: kind("check", "query", "json"),
   watch: kind("watch", "query", "json"),
+  compile: kind("compile", "query", "batch"),
+  extend: kind("extend", "query", "batch"),
   catalog: kind("catalog", "execute", null),
   commit: kind("commit", "request", null),
   record: kind("record", "request", null),

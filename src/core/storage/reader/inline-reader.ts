@@ -88,9 +88,12 @@ export class InlineReader extends ReaderView {
     const { onPageRead } = this.#limit;
     const cacheBytes = parts.memory.sizes.shortCacheBytes;
     const options = { cacheBytes, hasScanCache: true, onPageRead };
-    this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { ...options, isShort: true });
+    this.#connections = new SnapshotConnections(this, (versions) => new SnapshotPages(versions), 1, {
+      ...options,
+      isShort: true,
+    });
     // Direct reads have foreign keys on (see `foreignKeysOf`), which is visible through `PRAGMA foreign_keys`.
-    this.#directConnections = new SnapshotConnections(this, SnapshotPages, 1, {
+    this.#directConnections = new SnapshotConnections(this, (versions) => new SnapshotPages(versions), 1, {
       hasScanCache: true,
       foreignKeys: true,
       onPageRead,

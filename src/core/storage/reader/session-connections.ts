@@ -62,7 +62,12 @@ export class SessionConnections {
     this.#options = options;
     const { cacheBytes } = options;
     const below = { hasLookaside: false, ...(cacheBytes !== undefined && { cacheBytes }) };
-    this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY, below);
+    this.#below = new SnapshotConnections(
+      view,
+      (versions) => new SnapshotPages(versions),
+      Number.POSITIVE_INFINITY,
+      below,
+    );
     this.#below.idleMax += sizes.idleSessionsMax / 8;
     view.pools.push(this);
   }

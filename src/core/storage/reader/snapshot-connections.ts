@@ -84,14 +84,14 @@ export class ReaderView {
   }
 }
 
-type PagesClass<Pages> = new (versions: PageVersions) => Pages;
+type OpenPages<Pages> = (versions: PageVersions) => Pages;
 
 /** A pool of read-only connections. It usually has one, plus one for each streamed result in progress. */
 export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   /** Maximum idle connections. They keep their parsed schema and a warm cache. */
   idleMax = 2;
   readonly #view: ReaderView;
-  readonly #Pages: PagesClass<Pages>;
+  readonly #openPages: OpenPages<Pages>;
   readonly #connectionsMax: number;
   readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
@@ -107,12 +107,12 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   /** `connectionsMax` limits the connections in use, because each has its own page cache in WASM memory. */
   constructor(
     view: ReaderView,
-    Pages: PagesClass<Pages>,
+    openPages: OpenPages<Pages>,
     connectionsMax: number,
     options: Partial<ConnectionOptions> = {},
   ) {
     this.#view = view;
-    this.#Pages = Pages;
+    this.#openPages = openPages;
     this.#connectionsMax = connectionsMax;
     this.#options = options;
     this.#schemas = new SchemaCache(view.sqlite);
@@ -180,7 +180,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     if (this.#taken === this.#connectionsMax) return null;
     const { sqlite, versions, parts } = this.#view;
     const { foreignKeys, bounds, clock } = parts;
-    const pages = new this.#Pages(versions);
+    const pages = this.#openPages(versions);
     // SQLite may read the schema at once (`ConnectionOptions.cacheBytes`).
     pages.target(at);
     const open = (store: SnapshotStore, own: Partial<ConnectionOptions>): Omit<ShownDatabase, "limits"> => {

@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { type JsonReply, type RunLimit, refusal, withOutput } from "../../sql/results/mod.ts";
-import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
+import { RecordedPages, type SnapshotPages, sizeFieldOffsets } from "../files/mod.ts";
 import {
   type MemoryShare,
   type StatementRequest,
@@ -27,11 +27,11 @@ const encoder = new TextEncoder();
 const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the result is longer than 1 MiB"}`);
 
 /**
- * Runs live queries, and finds the pages on which each result depends. The request's body is a JSON array of SQL strings.
+ * Runs live queries, and finds the pages on which each result depends, if the connections record them. The request's body is a JSON array of SQL strings.
  * `options.dbTimeoutMs` limits each query.
  */
 export function runWatched(
-  connections: SnapshotConnections<RecordedPages>,
+  connections: SnapshotConnections,
   { clock, hasher, memory }: { readonly clock: Clock; readonly hasher: Hasher; readonly memory: MemoryShare },
   { body, options: asked }: StatementRequest,
   at: LogIndex,
@@ -42,21 +42,22 @@ export function runWatched(
   const queries: readonly string[] = JSON.parse(new TextDecoder().decode(body));
   let taken = connections.take(at);
   if (taken === null) return noMemory;
-  const runOne = (snapshot: SnapshotConnection<RecordedPages>, query: string): WatchedResult | null => {
+  const runOne = (snapshot: SnapshotConnection, query: string): WatchedResult | null => {
     const { pages } = snapshot;
+    const recording = pages instanceof RecordedPages ? pages : null;
     const beganMs = clock.monotonicMs();
     const parsed = parseBody("text", encoder.encode(query));
     const pagesMax = Math.max(pagesMin, pages.pageCount * pagesShareMax);
     const finish = (entry: Uint8Array<ArrayBuffer>, isRefused: boolean): WatchedResult => ({
       entry,
-      pages: pages.recorded(pagesMax),
+      pages: recording?.recorded(pagesMax) ?? "all",
       isRefused,
       tookMs: clock.monotonicMs() - beganMs,
     });
     const refuse = (message: string): WatchedResult => finish(errorEntry(message), true);
     // Release the pin that the previous query's named database holds.
     showDatabase(snapshot, {});
-    pages.begin();
+    recording?.begin();
     const run = (): WatchedResult | null => {
       const shown = showDatabase(snapshot, options.target);
       if (shown === null) return refuse(noSuchDatabase(options.target.database ?? "").message);
@@ -94,7 +95,7 @@ export function runWatched(
 }
 
 /** Returns page 1 with the fields zeroed that change whenever the file grows or shrinks. */
-function steadyFirstPage(pages: RecordedPages): Uint8Array {
+function steadyFirstPage(pages: SnapshotPages): Uint8Array {
   pages.pin();
   const page = new Uint8Array(pages.pageSize);
   if (pages.pageCount > 0) pages.readPage(1, page);

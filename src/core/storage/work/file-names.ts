@@ -25,9 +25,12 @@ export const transactionName = (session: number, attached = 0): string =>
 /** Name of the spill file for an inline session's statements. */
 export const recordName = (session: number): string => `transaction-${session}-0.tmp`;
 
+/** Name of the scratch file of overlays, which are numbered from 1. Number 0 is the spill file of the writes that extend one. */
+export const overlayName = (file: number): string => `overlay-${file}.tmp`;
+
 /** Whether a file in the data directory is a temporary file left by an earlier process. */
 export const isLeftover = (name: string): boolean =>
-  /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick|erasure)\.tmp$|^(?:replaced|before-recovery)\.new$/.test(
+  /^(?:(?:upload|vacuum|transaction|overlay)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick|erasure)\.tmp$|^(?:replaced|before-recovery)\.new$/.test(
     name,
   );
 

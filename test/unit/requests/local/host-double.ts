@@ -51,6 +51,7 @@ export class HostDouble implements RequestContext {
   writeGate: RequestContext["writeGate"] = null;
   readonly isBlockedTooLong = (): boolean => false;
   readonly isOpen = true;
+  readonly overlays = null;
   readonly shortReads: RequestContext["shortReads"] = {
     add: (_, answered) => answered(null, false),
     read: () => null,
@@ -73,6 +74,7 @@ export class HostDouble implements RequestContext {
   );
   readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
+    dispatch: () => {},
     stop: () => {},
     credit: () => {},
     openSession: () => null,
