@@ -424,7 +424,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["peers/transport", "service"],
   },
   "cluster/settings": {
-    modules: ["base/streams", "ports", "sql/results"],
+    modules: ["base/streams", "ports", "sql/results", "peers/wire"],
     types: [
       "base",
       "config",
@@ -520,8 +520,18 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["ports", "metrics", "cluster/host"],
   },
   "server/tokens": {
-    modules: ["base", "ports", "auth", "sql/kinds", "sql/results", "sql/request", "requests/local", "service"],
-    types: ["peers/wire", "cluster/host", "cluster/membership", "cluster/settings"],
+    modules: [
+      "base",
+      "ports",
+      "auth",
+      "sql/kinds",
+      "sql/results",
+      "sql/request",
+      "requests/local",
+      "service",
+      "cluster/settings",
+    ],
+    types: ["peers/wire", "cluster/host", "cluster/membership"],
     packages: ["@noble/hashes"],
   },
   "server/handlers": {

@@ -40,6 +40,17 @@ export interface RequestOrigin {
   readonly remoteAddress: string;
 }
 
+/** What a response that is still being sent was authorized with. */
+export interface Grant {
+  readonly permission: Permission;
+  readonly tableRules: TableRules | undefined;
+}
+
+/** A use of credentials that outlasts their check. With `grant`, it must also end if they would now be granted something else. */
+export interface OpenUse extends RequestOrigin {
+  readonly grant?: Grant | undefined;
+}
+
 /** Decides whether a client has all of these permissions. `database` is the name in its request, if there is one. */
 export type Authorizer = (
   origin: RequestOrigin,
@@ -141,11 +152,15 @@ export class CredentialStore {
   readonly userOf: FindUser = (origin) =>
     andThen(this.#recognize(origin), (recognition) => (typeof recognition === "string" ? null : recognition.name));
 
-  readonly isRevoked = ({ authorization }: RequestOrigin): boolean | Promise<boolean> =>
-    andThen(
-      this.#issued.recognize(authorization, this.#current, false),
-      (found) => typeof found === "string" && !isUnchecked(found),
-    );
+  readonly isRevoked = (use: OpenUse): boolean | Promise<boolean> =>
+    andThen(this.#issued.recognize(use.authorization, this.#current, false), (found) => {
+      const { grant } = use;
+      if (typeof found === "string") return !isUnchecked(found);
+      if (found === null || grant === undefined) return false;
+      return andThen(this.authorize(use, [grant.permission]), (decision) =>
+        typeof decision === "object" ? decision.tableRules !== grant.tableRules : decision === "deny",
+      );
+    });
 
   readonly conflictOf = (name: string, subject: string | null): string | null => {
     if (keyUserNames.includes(name)) return `the name ${name} is reserved for the cluster key`;

@@ -9,6 +9,8 @@ export {
   type DatabaseFacts,
   type Decision,
   type FindUser,
+  type Grant,
+  type OpenUse,
   type RequestOrigin,
   type WrongDatabase,
 } from "./credential-store.ts";

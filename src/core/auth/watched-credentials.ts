@@ -3,7 +3,7 @@ import type { Config, ReadFiles } from "../config/mod.ts";
 import { readNamedFile, WatchedFiles } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { ClusterKeys } from "./cluster-key.ts";
-import type { Authorizer, DatabaseFacts, FindUser, RequestOrigin } from "./credential-store.ts";
+import type { Authorizer, DatabaseFacts, FindUser, OpenUse } from "./credential-store.ts";
 import { CredentialStore } from "./credential-store.ts";
 import { parseCredentials, type User } from "./credentials-file.ts";
 import { type ForeignConfig, openForeignTokens } from "./foreign-tokens.ts";
@@ -22,8 +22,8 @@ export interface NodeCredentials {
   readonly own: string | null;
   /** Calls `changed` after each change of the users or of the key for tokens. */
   onChange(changed: () => void): void;
-  /** Whether a token or a secret of the cluster key, which this node has accepted before, is definitely no longer valid. */
-  isRevoked(origin: RequestOrigin): boolean | Promise<boolean>;
+  /** Whether a token or a secret of the cluster key, which this node has accepted before, is definitely no longer valid for this use. */
+  isRevoked(use: OpenUse): boolean | Promise<boolean>;
   /** Absent without a cluster key. */
   readonly keyed?: KeyedCredentials;
 }

@@ -5,16 +5,16 @@ import type { TokenRequest } from "./transport.ts";
 const codes: Readonly<Record<number, string>> = {
   400: "ARGS_INVALID",
   401: "UNAUTHORIZED",
-  409: "TOKEN_EXISTS",
   500: "OUTCOME_UNKNOWN",
 };
 
 /** Returns the error for a refused `TokenRequest`. */
-export const tokenFailure = (status: number, message: string): DatabaseError =>
-  failure(
-    codes[status] ?? (message.startsWith(protocolTexts.noSuchToken) ? "NO_SUCH_TOKEN" : refusalCode(status, message)),
-    message,
-  );
+export function tokenFailure({ type }: TokenRequest, status: number, message: string): DatabaseError {
+  if (status === 405) return failure("UNSUPPORTED", "this node is too old to change tokens: upgrade all nodes first");
+  if (status === 409) return failure(type === "create" ? "TOKEN_EXISTS" : "FAILED", message);
+  if (message.startsWith(protocolTexts.noSuchToken)) return failure("NO_SUCH_TOKEN", message);
+  return failure(codes[status] ?? refusalCode(status, message), message);
+}
 
 /** JSON drops members with these values, so a restriction would vanish before the node could refuse it. */
 function keepVisible(_: string, value: unknown): unknown {
@@ -22,12 +22,19 @@ function keepVisible(_: string, value: unknown): unknown {
   return typeof value === "function" || typeof value === "symbol" ? {} : value;
 }
 
+const plainData = (value: object): object => JSON.parse(JSON.stringify(value, keepVisible));
+
+/** An undefined member stays as it is, whereas null would lift a restriction. */
+const changesIn = (changes: object | undefined): object =>
+  plainData(Object.fromEntries(Object.entries(changes ?? {}).filter(([, value]) => value !== undefined)));
+
 /** See `Tokens`. The node validates the options. */
 export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, database?: string): Tokens {
   async function ask<T>(request: TokenRequest): Promise<T> {
     try {
       // A URL would turn `undefined` into a valid name.
-      if ("name" in request && typeof request.name !== "string") throw tokenFailure(400, "the name must be a string");
+      if ("name" in request && typeof request.name !== "string")
+        throw tokenFailure(request, 400, "the name must be a string");
       return (await send(request)) as T;
     } catch (error) {
       throw fromCall(ask, error);
@@ -36,7 +43,12 @@ export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, da
   return {
     async create(name, options) {
       const bound = database === undefined ? { ...options } : { ...options, db: options?.db ?? database };
-      return ask({ type: "create", name, body: JSON.parse(JSON.stringify(bound, keepVisible)) });
+      return ask({ type: "create", name, body: plainData(bound) });
+    },
+    update: async (name, changes) => ask({ type: "change", name, db: database, body: changesIn(changes) }),
+    async rotate(name, options) {
+      const { overlap = null, ...changes } = { ...options };
+      return ask({ type: "change", name, db: database, body: changesIn({ ...changes, rotate: overlap }) });
     },
     async *list({ db = database } = {}) {
       for (let after: string | null = ""; after !== null;) {

@@ -58,6 +58,7 @@ export interface Transport {
 export type TokenRequest =
   | { readonly type: "create"; readonly name: string; readonly body: object }
   | { readonly type: "list"; readonly db: string | undefined; readonly after: string }
+  | { readonly type: "change"; readonly name: string; readonly db: string | undefined; readonly body: object }
   | { readonly type: "drop"; readonly name: string; readonly db: string | undefined };
 
 /** Calls that skip JSON, for a node in this process. A null result means that the statement needs the regular path. */

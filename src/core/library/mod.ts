@@ -31,6 +31,7 @@ export type {
   Sql,
   SqlParameters,
   SqlTemplate,
+  TokenChanges,
   TokenInfo,
   TokenOptions,
   Tokens,

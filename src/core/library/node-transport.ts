@@ -215,7 +215,7 @@ export class NodeTransport implements Transport {
     );
     if (request.type !== "list") this.#audit(`${request.type} token`, request.name, reply.type === "done");
     if (reply.type === "done") return reply.value;
-    if (reply.type === "text") throw tokenFailure(reply.status, withoutSecrets(reply.message));
+    if (reply.type === "text") throw tokenFailure(request, reply.status, withoutSecrets(reply.message));
     throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
   }
 

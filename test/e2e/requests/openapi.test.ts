@@ -206,7 +206,9 @@ async function runTokens(api: DescribedClient): Promise<void> {
   for (const status of [201, 409]) await api.call("createToken", "", { status });
   await api.call("createToken", "", { path: "pod", body: { perms: ["query"], db: "acme", subject: "pod" } });
   for (const query of ["limit=1", "db=acme&after=a"]) await api.call("listTokens", query);
+  await api.call("changeToken");
   for (const status of [200, 404]) await api.call("dropToken", "", { status });
+  await api.call("changeToken", "", { status: 404 });
 }
 
 /** Only a guest has an outbox. */

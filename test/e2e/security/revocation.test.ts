@@ -14,7 +14,7 @@ const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
 /** No timeout may end a transaction in place of the revocation. */
 const noTimeouts = ["-tx-idle-max", "5m", "-tx-lock-max", "5m"];
 const succeeded = /^\{"results"(?!.*error)/;
-const denied = '"reason":"denied","message":"the token is no longer valid"';
+const denied = '"reason":"denied","message":"the token is no longer valid, or its rights have changed"';
 
 async function socketOf(node: MemberProcess, path: string, protocol: string, hello: string): Promise<WebSocket> {
   const socket = new WebSocket(node.url.replace("http", "ws") + path, protocol);
@@ -100,6 +100,44 @@ test("revoking a token ends its streams, WebSockets, downloads and transaction",
   const { tx } = JSON.parse(await (await callWith(admin, node, "POST /db/transaction?mode=readonly")).text());
   expect((await callWith(admin, node, "DELETE /tokens/admin")).status).toBe(404);
   expect(await (await callWith(admin, node, `POST /db/query?tx=${tx}&seq=1`, ["SELECT 1"])).text()).toMatch(succeeded);
+});
+
+test("a rotation keeps a token's streams and keys, and new rules end what was opened under the old ones", async () => {
+  const cluster = await idleCluster([], [...longRaftTimeouts, ...noTimeouts, ...keyedFlags()]);
+  const leader = await cluster.add("bun");
+  const node = await cluster.add("bun", ["-http-threads", "1"]);
+  await cluster.formUp();
+  const change = async (body: object) =>
+    JSON.parse(await (await callWith(admin, leader, "PATCH /tokens/app", body)).text());
+  const insert = async (secret: string): Promise<string> => {
+    const headers = { authorization: `Bearer ${secret}`, "idempotency-key": "sale-1" };
+    const body = '["INSERT INTO sales DEFAULT VALUES"]';
+    return (await fetch(`${node.url}/db/execute`, { method: "POST", headers, body })).text();
+  };
+  await callWith(admin, leader, "POST /db/execute", ["CREATE TABLE sales(a)"]);
+  const old = await createToken(node, "app", all);
+  const changes = (await callWith(old, node, "GET /db/changes", undefined, "text/event-stream")).text();
+  const first = await insert(old);
+  expect(first).toMatch(succeeded);
+  const { secret } = await change({ rotate: "1h" });
+  expect([await insert(secret), await insert(old)]).toEqual([first, first]);
+  await callWith(admin, leader, "POST /db/execute", ["INSERT INTO sales VALUES('after the rotation')"]);
+
+  const socket = await socketOf(node, "/", "hrana3", helloOf(old));
+  const ends = [await download(old, node, longReads), await transact(secret, node)];
+  await change({ perms: ["query"], tables: { other: ["read"] } });
+  for (const ended of ends) await ended();
+  expect(await changes).toMatch(/after the rotation.*"reason":"denied"/s);
+  const ask = async (request: object): Promise<string> => {
+    socket.send(JSON.stringify({ type: "request", request_id: 1, request: { stream_id: 1, ...request } }));
+    return (await once(socket, "message"))[0].data;
+  };
+  await ask({ type: "open_stream" });
+  expect(await ask({ type: "execute", stmt: { sql: "SELECT * FROM sales" } })).toContain("may not read table sales");
+
+  await change({ rotate: "0s" });
+  await once(socket, "close");
+  await eventually(async () => expect((await callWith(secret, node, "GET /db/query?q=SELECT+1")).status).toBe(401));
 });
 
 /** Sends a request except for its body. Returns a function that sends it, chunked unless the path ends with `timings`. */

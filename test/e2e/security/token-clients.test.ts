@@ -43,6 +43,14 @@ async function manage(db: Database): Promise<void> {
   for (const name of [undefined as never, "", "shop?x", secret]) await failsWith("ARGS_INVALID", db.tokens.drop(name));
   const read = () => db.fetch("/db/query?q=SELECT+1", { headers: { Authorization: `Bearer ${secret}` } });
   expect((await read()).status).toBe(200);
+  const tables = { t: ["read"] } as const;
+  expect(await acme.tokens.update("shop", { tables, expires: undefined })).toEqual({ ...shop, tables });
+  const { secret: next, ...rotated } = await db.tokens.rotate("shop", { overlap: "1m" });
+  expect(rotated).toEqual({ ...shop, tables, overlap_ends: expect.any(String) });
+  expect(await Readable.from(acme.tokens.list()).toArray()).toEqual([rotated]);
+  expect([next === secret, (await read()).status]).toEqual([false, 200]);
+  await failsWith("ARGS_INVALID", db.tokens.rotate("shop", undefined as never));
+  await failsWith("NO_SUCH_TOKEN", acme.tokens.update("pod@k8s", { perms }));
   await failsWith("NO_SUCH_TOKEN", acme.tokens.drop("pod@k8s"));
   await acme.tokens.drop("shop");
   await expect.poll(async () => (await read()).status, { timeout: 10_000 }).toBe(401);
@@ -92,10 +100,12 @@ test("the shell logs in with QUOLITE_TOKEN, and manages tokens", async () => {
   );
   expect(secret).toMatch(/^qlt_[0-9a-f]{32,}\n$/);
   expect(shell(secret, "SELECT 6 * 7", ".tokens")).toMatch(/42.*401 Unauthorized/s);
+  const rotate = [".tokens update shop perms=query", ".tokens rotate shop 1h", ".tokens list acme"];
+  expect(shell(adminSecret, ...rotate)).toMatch(/^qlt_\w+\nshop +query db=acme expires=\S+ overlap_ends=/);
   expect(shell(adminSecret, ".use acme", ".tokens drop pod")).toContain("no such token: pod in the database acme");
   expect(
     shell(adminSecret, ".tokens list acme", ".tokens drop shop", ".tokens", ".tokens create x query acme"),
-  ).toMatch(/^shop +query,execute db=acme expires=\S+Z\npod +ui subject=a=b\n.*usage: \.tokens/);
+  ).toMatch(/^shop +query db=acme expires=\S+Z \S+\npod +ui subject=a=b\n.*usage: \.tokens/);
   expect(shell(adminSecret, "-u", "nobody:wrong", "SELECT 1")).toMatch(/unauthorized/i);
   expect(shell("a\nb", "SELECT 1")).toContain("must be a single line");
 });

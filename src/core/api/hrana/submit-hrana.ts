@@ -158,7 +158,10 @@ export async function submitBody(
   const requestOptions = withKey(terms, idempotencyKey);
   const reply = await service.submit({ kind, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
-  const sent = reply.type === "stream" ? { ...reply, body: untilRevoked(reply.body, { config, caller }) } : reply;
+  const sent =
+    reply.type === "stream"
+      ? { ...reply, body: untilRevoked(reply.body, { config, caller, parameters }, "query") }
+      : reply;
   return markReplay(reply, responseOf(sent, format));
 }
 

@@ -1,10 +1,11 @@
-import { mayBeRevoked } from "../../auth/mod.ts";
+import { mayBeRevoked, type Permission } from "../../auth/mod.ts";
 import type { RouteContext } from "./context.ts";
 
-/** Stops a streamed response when the caller's token is revoked. It then ends with `lastText`, or breaks off if there is none. */
+/** Stops a streamed response when the caller's token is revoked, loses the permission or gets other rules. It then ends with `lastText`, or breaks off if there is none. */
 export function untilRevoked(
   body: ReadableStream<Uint8Array>,
-  { caller: { authorization }, config }: Pick<RouteContext, "caller" | "config">,
+  { caller: { authorization }, config, parameters }: Pick<RouteContext, "caller" | "config" | "parameters">,
+  permission: Permission,
   lastText?: string,
 ): ReadableStream<Uint8Array> {
   if (!mayBeRevoked(authorization)) return body;
@@ -17,13 +18,17 @@ export function untilRevoked(
   // The watch begins with the first read, because a body that is never read may never be cancelled either.
   const watch = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     state = "watched";
-    const unwatch = config.revocations.watch(authorization, () => {
+    const end = (): void => {
       if (state === "stopped") return;
       void cancel();
-      if (lastText === undefined) return controller.error(new Error("the token is no longer valid"));
-      controller.enqueue(new TextEncoder().encode(lastText));
-      controller.close();
-    });
+      if (lastText === undefined) controller.error(new Error("the token is no longer valid"));
+      else {
+        controller.enqueue(new TextEncoder().encode(lastText));
+        controller.close();
+      }
+    };
+    const { tableRules } = parameters.requestOptions.query.options.target;
+    const unwatch = config.revocations.watch(authorization, end, { permission, tableRules });
     reader.closed.then(unwatch, unwatch);
   };
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {

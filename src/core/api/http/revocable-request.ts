@@ -3,7 +3,7 @@ import type { HttpRequest } from "../../ports/mod.ts";
 import type { RouteContext } from "./context.ts";
 
 /**
- * Returns a request whose body fails, after a call of `revoked`, once the caller's token is revoked, its database is renamed or its rules change.
+ * Returns a request whose body fails, after a call of `revoked`, once the caller's token is revoked, its database is renamed or its rights change.
  * A request is authorized when its head arrives, so a client could otherwise keep its access by holding the body back.
  */
 export function revocableRequest<Request extends HttpRequest>(
@@ -21,9 +21,9 @@ export function revocableRequest<Request extends HttpRequest>(
   const admitted = authorizer(origin, permissions, parameters.database);
   const hasChanged = async (): Promise<boolean> => {
     const before = reachOf(await admitted);
-    return (
-      before !== null && (reachOf(await authorizer(origin, permissions, parameters.database)) ?? before) !== before
-    );
+    if (before === null) return false;
+    const decision = await authorizer(origin, permissions, parameters.database);
+    return decision === "deny" || (reachOf(decision) ?? before) !== before;
   };
   const checked = async <T>(read: Promise<T>): Promise<T> => {
     const value = await read;

@@ -1,3 +1,4 @@
+import type { Permission } from "../../auth/mod.ts";
 import {
   andThen,
   done,
@@ -114,16 +115,22 @@ export function submit(
     if (counter !== null && (reply.type === "json" || reply.type === "stream"))
       config.metrics.http[counter] += reply.statements ?? 0;
     if (baton !== null && reply.type === "json" && reply.failure !== null) return transactionError(reply.failure);
-    if (idempotencyKey === undefined) return statementResponse(reply, startedMs, context);
+    const permission = endpoint === "execute" || endpoint === "load" ? endpoint : "query";
+    if (idempotencyKey === undefined) return statementResponse(reply, startedMs, context, permission);
     // rqlite's status for these errors is 200, which no proxy or HTTP client retries.
     if (reply.type === "not-open") return textError(503, protocolTexts.notOpen);
     if (reply.type === "error") return failureResponse(reply, 500);
-    return markReplay(reply, statementResponse(reply, startedMs, context));
+    return markReplay(reply, statementResponse(reply, startedMs, context, permission));
   });
 }
 
-/** Converts the service's reply into a response. `startedMs` is used only with `timings`. */
-export function statementResponse(reply: Reply, startedMs: number, context: RouteContext): ApiResponse {
+/** Converts the service's reply into a response. `startedMs` is used only with `timings`. A stream lasts while the caller has `permission`. */
+export function statementResponse(
+  reply: Reply,
+  startedMs: number,
+  context: RouteContext,
+  permission: Permission,
+): ApiResponse {
   switch (reply.type) {
     case "json":
     case "stream":
@@ -133,7 +140,7 @@ export function statementResponse(reply: Reply, startedMs: number, context: Rout
       return {
         status: 200,
         headers: servedBy(reply.servedBy ?? context.config.servedBy),
-        body: reply.type === "stream" ? untilRevoked(reply.body, context) : reply.body,
+        body: reply.type === "stream" ? untilRevoked(reply.body, context, permission) : reply.body,
       };
     case "not-open":
       return error(unavailable(protocolTexts.notOpen));

@@ -275,6 +275,12 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       body: json("NewToken", { perms: ["query", "execute"], expires: "720h" }),
       also: { 201: json("Token"), 404: text, 409: text, 501: text },
     }),
+    "PATCH /tokens/*": op("changeToken", "Change a token's terms, or rotate its secret", json("Token"), {
+      note: "Fields that are left out stay as they are. Only this response has the new secret of a rotation.",
+      takes: ["token", "db.tokens", "timeout"],
+      body: json("TokenChange", { expires: "720h", rotate: "168h" }),
+      also: { 404: text, 409: text, 501: text },
+    }),
     "DELETE /tokens/*": op("dropToken", "Withdraw a token", jsonOf(object({ name: string })), {
       takes: ["token", "db.tokens", "timeout"],
       also: { 404: text, 501: text },

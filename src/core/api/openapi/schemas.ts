@@ -171,11 +171,26 @@ const administration: Members = {
       { tables: tokenTables, db: { anyOf: [databaseName, choice("(default)")] }, expires: string, subject: string },
     ),
   ),
+  TokenChange: {
+    ...closed(
+      object(
+        {},
+        {
+          perms: listOf(choice(...tokenPermissions)),
+          tables: nullable(tokenTables),
+          expires: described(nullable(string), "The lifetime from now on. Null means for ever."),
+          rotate: described(string, "Makes a new secret, and says for how long the old one still works."),
+        },
+      ),
+    ),
+    minProperties: 1,
+  },
   Token: object(
     { name: string, perms: listOf(string), db: nullable(string), expires: nullable(string), subject: nullable(string) },
     {
       tables: tokenTables,
       secret: string,
+      overlap_ends: described(string, "Present while an old secret still works: when the last one stops working."),
       invalid: described(boolean, "Present if no current cluster key has sealed this token."),
     },
   ),

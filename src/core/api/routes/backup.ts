@@ -85,7 +85,7 @@ export const backup: ApiHandler = async (c) => {
   const isChosen = parameters.database !== null || parameters.namesDefault || c.req.header("x-namespace") === "default";
   const checked = isSql && !isChosen ? await wholeDump(reply.body) : done(reply.body);
   if (!checked.ok) return send(c, checked.error);
-  const sent = untilRevoked(compress ? gzip(checked.value) : checked.value, c.var);
+  const sent = untilRevoked(compress ? gzip(checked.value) : checked.value, c.var, "backup");
   const { body, ended } = reported(sent, (reason) => c.var.config.notice(`a backup is incomplete: ${reason}`));
   c.set("ended", ended);
   c.header("Content-Type", isSql ? contentTypes.sql : contentTypes.binary);

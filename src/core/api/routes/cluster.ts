@@ -45,7 +45,7 @@ export const cluster: ApiHandler = async (c) => {
   const { service, caller, parameters } = c.var;
   if (asksForEvents(c)) {
     const requestOptions = eventsCallOf(c, "status");
-    return sendEvents(c, await service.followCluster(requestOptions, caller), requestOptions);
+    return sendEvents(c, await service.followCluster(requestOptions, caller), requestOptions, "status");
   }
   const reply = await service.cluster();
   if (reply.type !== "cluster") return refuse(c, reply);

@@ -50,7 +50,7 @@ const consolePage = /^\/(?:console\/?)?$/;
 const leastPermissions = ["query"] as const;
 const revokedMeanwhile = textError(
   401,
-  "unauthorized: the token was withdrawn or expired, or its database was renamed, while the request was being sent",
+  "unauthorized: the token was withdrawn, changed or expired, or its database was renamed, while the request was being sent",
 );
 
 /** One request, from its arrival until its response begins. Call `admit` before the route runs, and `finish` afterwards. */

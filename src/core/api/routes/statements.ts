@@ -137,7 +137,7 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
   const reply = await service.analyse({ format, body, pretty, timings, ...choice }, caller);
   // No node has run anything, so the response names none.
   if (reply.type === "json") return c.body(reply.body);
-  return send(c, statementResponse(reply, startedMs, c.var));
+  return send(c, statementResponse(reply, startedMs, c.var, "query"));
 }
 
 const runImport = async (request: Request, context: RouteContext): Promise<ApiResponse> =>

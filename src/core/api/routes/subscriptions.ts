@@ -28,7 +28,7 @@ export function eventsCallOf(c: ApiContext, permission: Permission = "query"): E
     async isAllowed() {
       const decision = await authorize(caller, [permission], config, parameters);
       if (typeof decision === "string") return decision === "allow";
-      // A subject's token may have been replaced by one with other rules.
+      // The token's rules may have changed.
       if (decision.tableRules !== parameters.requestOptions.query.options.target.tableRules) return false;
       return permission === "query" && (decision.database ?? parameters.database) === parameters.database;
     },
@@ -39,10 +39,15 @@ export function eventsCallOf(c: ApiContext, permission: Permission = "query"): E
  * Sends an event stream that proxies must not buffer. Browsers don't reconnect after an error status, so a temporary refusal is sent as
  * a stream that ends immediately.
  */
-export function sendEvents(c: ApiContext, reply: EventsReply, { format }: EventsCall): Response {
+export function sendEvents(
+  c: ApiContext,
+  reply: EventsReply,
+  { format }: EventsCall,
+  permission: Permission = "query",
+): Response {
   const isFinal = reply.type === "text" && (reply.status < 500 || reply.status === 501);
   if (reply.type !== "stream" && (isFinal || format === "ndjson")) return refuse(c, reply);
-  const body = reply.type === "stream" ? untilRevoked(reply.body, c.var, deniedEvents[format]) : null;
+  const body = reply.type === "stream" ? untilRevoked(reply.body, c.var, permission, deniedEvents[format]) : null;
   return c.body(body ?? endOf(reply.type === "text" ? reply.message : protocolTexts.notOpen), 200, {
     "Content-Type": contentTypes[format],
     // Compressing proxies buffer events unless `no-transform` forbids compression.
@@ -51,7 +56,7 @@ export function sendEvents(c: ApiContext, reply: EventsReply, { format }: Events
   });
 }
 
-const denied = '"reason":"denied","message":"the token is no longer valid"';
+const denied = '"reason":"denied","message":"the token is no longer valid, or its rights have changed"';
 const deniedEvents = { sse: `event: end\ndata: {${denied}}\n\n`, ndjson: `{"type":"end",${denied}}\n` };
 const endOf = (message: string): string =>
   `retry: 1000\n\nevent: end\ndata: ${JSON.stringify({ reason: "unavailable", message })}\n\n`;

@@ -22,9 +22,23 @@ export const createToken: ApiHandler = async (c) => {
   // Ignoring a restriction would make a token with more rights than the client has asked for.
   if (unknownNames.length > 0 || restrictingNames.some((name) => search.has(name)))
     return send(c, textError(400, "perms, tables, db, expires and subject belong in the body, not in the URL"));
-  const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
-  const parsed = body.ok ? parseJson(body.value) : body;
-  return serve(c, { type: "create", name: nameOf(c), body: parsed.ok ? parsed.value : null, timeoutMs });
+  return serve(c, { type: "create", name: nameOf(c), body: await bodyOf(c), timeoutMs });
+};
+
+/** `PATCH /tokens/NAME` */
+export const changeToken: ApiHandler = async (c) => {
+  const { database, timeoutMs } = c.var.parameters;
+  const search = new URLSearchParams(c.var.target.rawQuery ?? "");
+  const others = [...search.keys()].filter((name) => !["db", "timeout", "pretty"].includes(name));
+  if (others.length > 0)
+    return send(
+      c,
+      textError(
+        400,
+        `expected the changes in the body, and at most db, timeout and pretty in the URL, found ${others.join(", ")}`,
+      ),
+    );
+  return serve(c, { type: "change", name: nameOf(c), db: database ?? undefined, body: await bodyOf(c), timeoutMs });
 };
 
 /** `DELETE /tokens/NAME` */
@@ -35,6 +49,13 @@ export const dropToken: ApiHandler = (c) => {
     return send(c, textError(400, `expected the parameter db or timeout, found ${unknownNames.join(", ")}`));
   return serve(c, { type: "drop", name: nameOf(c), db: database ?? undefined, timeoutMs });
 };
+
+/** Returns null unless the body is JSON. */
+async function bodyOf(c: ApiContext): Promise<unknown> {
+  const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
+  const parsed = body.ok ? parseJson(body.value) : body;
+  return parsed.ok ? parsed.value : null;
+}
 
 async function serve(c: ApiContext, call: TokenCall): Promise<Response> {
   const { service, parameters, caller } = c.var;

@@ -47,7 +47,7 @@ export const statementsBody = (statements: readonly string[]): string =>
 const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];
 
 export interface ApiRequest {
-  readonly method: "GET" | "POST" | "DELETE";
+  readonly method: "GET" | "POST" | "PATCH" | "DELETE";
   /** Behind the prefix: `db/query?pretty`. */
   readonly path: string;
   /** URL of another node that the path belongs to. */

@@ -5,28 +5,30 @@ import { askJson, type Command } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 
 const usage =
-  "usage: .tokens [list [DATABASE] | create NAME PERM,… [tables=JSON] [db=NAME] [expires=720h] [subject=TEXT] | drop NAME]";
+  "usage: .tokens [list [DATABASE] | create NAME PERM,… [tables=JSON] [db=NAME] [expires=720h] [subject=TEXT] | update NAME [perms=PERM,…] [tables=JSON] [expires=720h] | rotate NAME OVERLAP | drop NAME]";
 
 /** The JSON of `tables` may contain spaces. */
 const wordPattern = /tables=\{(?:"(?:[^"\\]|\\.)*"|[^"}])*\}\S*|\S+/g;
 
-function lineOf({ name, perms, tables, db, expires, subject, invalid }: TokenInfo): string {
+function lineOf({ name, perms, tables, db, expires, subject, overlap_ends, invalid }: TokenInfo): string {
   const options = Object.entries({
     tables: tables === undefined ? null : JSON.stringify(tables),
     db,
     expires,
     subject,
+    overlap_ends: overlap_ends ?? null,
   }).flatMap((entry) => (entry[1] === null ? [] : entry.join("=")));
   return `${[name.padEnd(32), perms.join(), ...options, ...(invalid ? ["invalid"] : [])].join(" ")}\n`;
 }
 
-function optionsOf(words: readonly string[]): object {
+function optionsOf(words: readonly string[], known: readonly string[]): object {
   const options: Record<string, unknown> = {};
   for (const word of words) {
-    const [, name, value = ""] = /^(tables|db|expires|subject)=(.+)/s.exec(word) ?? [];
+    const [, name = "", value = ""] = /^(\w+)=(.+)/s.exec(word) ?? [];
     // A repeated option would silently replace the first one's restriction.
-    if (name === undefined || name in options) throw new CommandError(usage);
-    options[name] = name === "tables" ? tablesOf(value) : value;
+    if (!known.includes(name) || name in options) throw new CommandError(usage);
+    if (name === "tables") options[name] = tablesOf(value);
+    else options[name] = name === "perms" ? value.split(",") : value;
   }
   return options;
 }
@@ -48,25 +50,45 @@ async function list(session: Session, db: string): Promise<void> {
   session.result(text);
 }
 
+function requestOf(
+  verb: string,
+  name: string,
+  words: readonly string[],
+  db: string | undefined,
+): { readonly method: "POST" | "PATCH" | "DELETE"; readonly body?: object } {
+  const [first, ...rest] = words;
+  if (verb === "drop" && name !== "" && first === undefined) return { method: "DELETE" };
+  if (first === undefined) throw new CommandError(usage);
+  if (verb === "update") return { method: "PATCH", body: optionsOf(words, ["perms", "tables", "expires"]) };
+  if (verb === "rotate") return { method: "PATCH", body: { rotate: first, ...optionsOf(rest, ["expires"]) } };
+  if (verb !== "create") throw new CommandError(usage);
+  // Somebody who works in a named database would not expect a token for all databases.
+  return {
+    method: "POST",
+    body: { perms: first.split(","), db, ...optionsOf(rest, ["tables", "db", "expires", "subject"]) },
+  };
+}
+
 export const tokens: Command = {
-  argument: "[list|create|drop …]",
-  sentence: "List, create or withdraw the cluster's tokens",
+  argument: "[list|create|update|rotate|drop …]",
+  sentence: "Manage the cluster's tokens",
   async choices(_, typed) {
-    if (!typed.includes(" ")) return ["list", "create", "drop"];
+    if (!typed.includes(" ")) return ["list", "create", "update", "rotate", "drop"];
     const earlier = /^create +\S+ +((?:\S*,)?)[^\s,]*$/.exec(typed)?.[1];
     return earlier === undefined ? [] : tokenPermissions.map((permission) => earlier + permission);
   },
   async run(session, argument) {
-    const [verb = "list", name = "", perms, ...words] = argument.match(wordPattern) ?? [];
-    const path = `tokens/${encodeURIComponent(name)}`;
-    if (verb === "list" && perms === undefined) return list(session, name);
+    const [verb = "list", name = "", ...words] = argument.match(wordPattern) ?? [];
+    if (verb === "list" && words.length === 0) return list(session, name);
     const db = session.client.database ?? undefined;
-    if (verb === "drop" && name !== "" && perms === undefined)
-      return askJson(session, "DELETE", db ? `${path}?${new URLSearchParams({ db })}` : path);
-    if (verb !== "create" || perms === undefined) throw new CommandError(usage);
-    // Somebody who works in a named database would not expect a token for all databases.
-    const given = { perms: perms.split(","), db, ...optionsOf(words) };
-    const { secret } = await askJson<{ secret?: string }>(session, "POST", path, given);
+    const { method, body } = requestOf(verb, name, words, db);
+    const query = db && method !== "POST" ? `?${new URLSearchParams({ db })}` : "";
+    const { secret } = await askJson<{ secret?: string }>(
+      session,
+      method,
+      `tokens/${encodeURIComponent(name)}${query}`,
+      body,
+    );
     if (secret !== undefined) session.result(`${secret}\n`);
   },
 };

@@ -1,5 +1,5 @@
 import type { AnsweredRequest, HttpConfig } from "../../api/http/mod.ts";
-import type { Decision, Permission, RequestOrigin } from "../../auth/mod.ts";
+import type { Decision, OpenUse, Permission, RequestOrigin } from "../../auth/mod.ts";
 import type { LogIndex } from "../../base/mod.ts";
 import type { HistogramCounts, MetricChanges } from "../../metrics/mod.ts";
 import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod.ts";
@@ -109,7 +109,7 @@ export interface MainSide extends GuestEvents {
     call: RequestOrigin & { readonly permissions: readonly Permission[]; readonly database: string | null },
   ): Promise<{ decision: Decision }>;
   userOf(origin: RequestOrigin): Promise<{ readonly user: string | null }>;
-  isRevoked(origin: RequestOrigin): Promise<{ readonly isRevoked: boolean }>;
+  isRevoked(use: OpenUse): Promise<{ readonly isRevoked: boolean }>;
   /** Asks for a `view`. The thread has the frames up to `newest`. */
   look(known: { readonly newest: LogIndex }): void;
   /** Confirms with a majority that the node still leads, and waits until it can read every earlier commit. */

@@ -3,6 +3,7 @@ import { andThen, type LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { TokenRow } from "../../sql/request/mod.ts";
 import { grantOf } from "./stored-rights.ts";
+import { successorOf } from "./token-change.ts";
 import { isSealed } from "./token-terms.ts";
 
 /** How far the cache may lag behind this node's commits. */
@@ -22,7 +23,7 @@ interface TokenSource {
 type Cached = Identity & { readonly untilMs: number };
 
 /**
- * The tokens in use on this node. Every withdrawal changes the epoch (see `ownTables`), so one point read validates them all.
+ * The tokens in use on this node. Every change or withdrawal renews the epoch (see `ownTables`), so one point read validates them all.
  *
  * That read happens on demand, so an idle node does no work. It is at most 200 ms late, and has no delay for a token that is bound to a
  * database, or before a guest gets new entries.
@@ -76,20 +77,35 @@ export class TokenCache implements TokenFinder {
     return true;
   }
 
-  async #load(hash: string, mayBeNew: boolean): Promise<Cached | "nobody" | "unavailable"> {
+  async #load(
+    hash: string,
+    mayBeNew: boolean,
+    lostSuccessor: string | null = null,
+  ): Promise<Cached | "nobody" | "unavailable"> {
     const tokens = this.#tokens;
-    const rows = await this.#source.read("hash = ?", hash);
-    if (rows === null) return "unavailable";
-    const [row] = rows;
-    if (row === undefined && mayBeNew) return (await this.catchUp()) ? this.#load(hash, false) : "unavailable";
-    if (row === undefined || !isSealed(this.#source.keys, row)) return "nobody";
-    const { name, perms, db, expires } = row;
-    const untilMs = expires ?? Number.POSITIVE_INFINITY;
+    const own = await this.#read(hash);
+    if (own === "missing" && mayBeNew) return (await this.catchUp()) ? this.#load(hash, false) : "unavailable";
+    if (typeof own === "string") return own === "unavailable" ? own : "nobody";
+    const successor = successorOf(own);
+    const row = successor === null ? own : await this.#read(successor);
+    // Another rotation may have come between the two reads.
+    if (row === "missing" && successor !== lostSuccessor) return this.#load(hash, false, successor);
+    if (typeof row === "string") return row === "unavailable" ? row : "nobody";
+    const { name, perms, db } = row;
+    const untilMs = Math.min(...[own, row].map(({ expires }) => expires ?? Number.POSITIVE_INFINITY));
     const token = { name, ...grantOf(perms), untilMs, ...(db !== null && { database: db }) };
     const [oldest = ""] = tokens.keys();
     if (tokens.size >= tokensMax) tokens.delete(oldest);
     tokens.set(hash, token);
     return token;
+  }
+
+  async #read(hash: string): Promise<TokenRow | "missing" | "unsealed" | "unavailable"> {
+    const rows = await this.#source.read("hash = ?", hash);
+    if (rows === null) return "unavailable";
+    const [row] = rows;
+    if (row === undefined) return "missing";
+    return isSealed(this.#source.keys, row) ? row : "unsealed";
   }
 }
 

@@ -32,7 +32,7 @@ export const ownTables = {
   /** `time` is in Unix seconds. `answer` is NULL if it was too long or, with `size` 0, withheld. It is an LZ4 block if it is shorter than `size`. */
   sqlite_requests: `CREATE TABLE sqlite_requests(key BLOB PRIMARY KEY, seq INTEGER, digest INTEGER, time INTEGER,
   failed INTEGER, size INTEGER, answer BLOB) WITHOUT ROWID`,
-  /** See `TokenRow`. In the row whose name is empty, `seal` is the epoch: a random number that changes whenever a token loses rights. */
+  /** See `TokenRow`. In the row whose name is empty, `seal` is the epoch: a random number that changes whenever a token changes or ends. */
   sqlite_tokens: `CREATE TABLE sqlite_tokens(name TEXT PRIMARY KEY, hash TEXT UNIQUE, db TEXT, perms TEXT, expires INTEGER,
   subject TEXT, seal TEXT, UNIQUE(db, name)) WITHOUT ROWID`,
 } as const;

@@ -4,8 +4,15 @@
  * These are commands of the catalog of named databases, so that a drop takes its tokens along. The receiving node makes the secret and
  * seals the row, and forwards only the hash.
  */
-import { protocolTexts, unreachable } from "../../base/mod.ts";
-import { noSuchDatabase, type TokenCommand } from "../../sql/request/mod.ts";
+import { unreachable } from "../../base/mod.ts";
+import {
+  formersOf,
+  noSuchDatabase,
+  noSuchToken,
+  type TokenCommand,
+  type TokenRow,
+  tokenChangedMeanwhile,
+} from "../../sql/request/mod.ts";
 import { refusal, type TextReply } from "../../sql/results/mod.ts";
 import { StorageClass } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";
@@ -13,27 +20,37 @@ import { type DatabaseRows, unusable } from "./database-rows.ts";
 const insertSql = "INSERT INTO sqlite_tokens VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
 /** Makes all nodes empty their caches of tokens. */
 const newEpochSql = "INSERT OR REPLACE INTO sqlite_tokens(name, seal) VALUES('', hex(randomblob(16)))";
+const deleteFormersSql = `DELETE FROM sqlite_tokens WHERE ${formersOf("?1")}`;
 const decoder = new TextDecoder();
 
 /** Returns the error reply, or null on success. */
 export function changeTokens(rows: DatabaseRows, command: TokenCommand): TextReply | null {
   switch (command.type) {
     case "add-token": {
-      const { name, hash, db, perms, expires, subject, seal } = command.token;
+      const { name, hash, db } = command.token;
       if (db !== null && rows.find(db) === null) return noSuchDatabase(db);
       rows.ensureTable("sqlite_tokens");
       const otherSql = "SELECT name FROM sqlite_tokens WHERE name = ?1 OR hash = ?2";
       const other = rows.first(otherSql, [name, hash], (row) => decoder.decode(row.columnBytes(0)));
       if (other !== null)
         return refusal("CONFLICT", `token ${other} ${other === name ? "exists" : "has this subject"}`);
-      rows.run(insertSql, name, hash, db, perms, expires, subject, seal);
+      insert(rows, command.token);
+      return null;
+    }
+    case "change-token": {
+      const { token, formers, oldSeal } = command;
+      const sql = "DELETE FROM sqlite_tokens WHERE name = ?1 AND db IS ?2 AND seal = ?3";
+      if (!revoke(rows, sql, token.name, token.db, oldSeal)) return refusal("CONFLICT", tokenChangedMeanwhile);
+      rows.run(deleteFormersSql, token.name);
+      for (const row of [token, ...formers]) insert(rows, row);
       return null;
     }
     case "drop-token": {
       const { token, db = null } = command;
-      if (revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1 AND (?2 IS NULL OR db = ?2)", token, db)) return null;
-      const where = db === null ? "" : ` in the database ${db}`;
-      return refusal("NO_SUCH_TOKEN", `${protocolTexts.noSuchToken}: ${token}${where}`);
+      if (!revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1 AND (?2 IS NULL OR db = ?2)", token, db))
+        return noSuchToken(token, db);
+      rows.run(deleteFormersSql, token);
+      return null;
     }
     case "seal-tokens":
       for (const [name, before, after] of command.seals)
@@ -42,6 +59,10 @@ export function changeTokens(rows: DatabaseRows, command: TokenCommand): TextRep
     default:
       return unreachable(command);
   }
+}
+
+function insert(rows: DatabaseRows, { name, hash, db, perms, expires, subject, seal }: TokenRow): void {
+  rows.run(insertSql, name, hash, db, perms, expires, subject, seal);
 }
 
 /** Moves the tokens of a renamed database, or deletes those of a dropped one. */
