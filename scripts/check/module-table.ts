@@ -89,7 +89,7 @@ export const table: Readonly<Record<string, Module>> = {
   "storage/pages": { modules: ["base"] },
   "storage/log": { modules: ["base", "storage/pages"], types: ["sql/results"] },
   "storage/rows": { modules: ["base"] },
-  "storage/ltx": { modules: ["base"] },
+  "storage/ltx": { modules: ["base"], types: ["ports"] },
   "storage/files": {
     modules: ["base", "ports", "storage/pages", "storage/log", "storage/rows"],
     types: ["sql/sqlite"],
@@ -443,8 +443,8 @@ export const table: Readonly<Record<string, Module>> = {
     packages: ["@noble/hashes", "aws4fetch", "entities", "jose", "saxen"],
   },
   "backup/log": {
-    modules: ["base", "ports", "storage/ltx", "backup/age"],
-    types: ["service", "backup/objects", "backup/scheduled"],
+    modules: ["base", "base/streams", "ports", "storage/ltx", "backup/age"],
+    types: ["service", "storage/background", "backup/objects", "backup/scheduled"],
   },
   "backup/scheduled": {
     modules: ["base", "base/schema", "base/streams", "ports", "backup/age", "backup/objects"],
@@ -536,6 +536,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "server/handlers": {
     modules: [
+      "backup/log",
       "cluster/copy",
       "cluster/settings",
       "base",
@@ -557,6 +558,7 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/words",
     ],
     types: [
+      "backup/objects",
       "cluster/identity",
       "requests/deduplication",
       "requests/node",

@@ -14,3 +14,9 @@ export type DatabaseIdentity = Brand<number, "DatabaseIdentity">;
 
 export const databaseIdentity = (value: unknown): DatabaseIdentity =>
   (Number.isSafeInteger(value) ? value : 0) as DatabaseIdentity;
+
+/** Makes a load create the database `name`. The database that the load names stays as it is, and must have `identity` until the end. */
+export interface LoadedCopy {
+  readonly name: string;
+  readonly identity: DatabaseIdentity;
+}

@@ -23,7 +23,7 @@ export { cgroupMemoryLimit } from "./cgroups.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
 export { decodeContinuation, encodeContinuation } from "./continuation.ts";
 export * as dataPaths from "./data-paths.ts";
-export { type DatabaseIdentity, databaseIdentity, databaseNameError } from "./database-name.ts";
+export { type DatabaseIdentity, databaseIdentity, databaseNameError, type LoadedCopy } from "./database-name.ts";
 export {
   AssertionError,
   assert,

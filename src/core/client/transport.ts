@@ -1,7 +1,7 @@
 import type { LeaseId } from "../base/mod.ts";
 import type { Timers } from "../ports/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
-import type { ClientCommand, HranaStream, LeaseRequest } from "../sql/request/mod.ts";
+import type { ClientCommand, HranaStream, LeaseRequest, PastState } from "../sql/request/mod.ts";
 import type {
   ChangeEvent,
   Consistency,
@@ -43,7 +43,7 @@ export interface Transport {
   /** Implements `Database.fetch`. */
   handle(input: Request | URL | string, options?: RequestInit): Promise<Response>;
   /** Changes the list of named databases. */
-  command(command: ClientCommand): Promise<void>;
+  command(command: ClientCommand): Promise<Partial<PastState>>;
   /** Returns the parsed response of `/tokens`. */
   tokens(request: TokenRequest): Promise<unknown>;
   /** Returns the lease's ID, or null if the lease is gone or another one has its name. */

@@ -322,7 +322,7 @@ const backup = {
   "backup-identity": string(
     "",
     "FILE",
-    "File with age private keys for -restore-from and -auto-restore. Can be repeated.",
+    "File with age private keys for -restore-from, -auto-restore and copies of a database's past. Can be repeated.",
     {
       ours: true,
     },

@@ -44,7 +44,7 @@ import type {
   StatementCall,
 } from "../service/mod.ts";
 import { kinds } from "../sql/kinds/mod.ts";
-import type { ClientCommand, LeaseRequest } from "../sql/request/mod.ts";
+import type { ClientCommand, LeaseRequest, PastState } from "../sql/request/mod.ts";
 import {
   idempotencyKeyOf,
   liftedTimeoutMs,
@@ -183,11 +183,11 @@ export class NodeTransport implements Transport {
     return status;
   }
 
-  async command(command: ClientCommand): Promise<void> {
+  async command(command: ClientCommand): Promise<Partial<PastState>> {
     const reply = await this.#reply(() => ({ kind: kinds.catalog, body: encode(command), requestOptions }), null);
     this.#audit(`${command.type} database`, command.name, reply.type === "json" && reply.failure === null);
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
-    await textOf(reply);
+    return JSON.parse(await textOf(reply)).past ?? {};
   }
 
   #notOpen(): Error {

@@ -1,5 +1,6 @@
 /** The worker that a thread runs. `storage/workers` starts it, except that `server/serving` starts its own. */
-export type WorkerRole = "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts" | "serving";
+export type WorkerRole =
+  "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts" | "extraction" | "serving";
 
 /** The memory of one thread. */
 export interface ThreadUsage {

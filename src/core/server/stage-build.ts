@@ -48,6 +48,7 @@ export function build(base: NodeBase, input: BuildInput): Built {
     foundingRefusal: async (clusterId) =>
       repairedNodeError(ports.files, config) ?? base.backups.foundingRefusal(clusterId, life.stopping),
     mayLackVolume: () => base.backups.mayLackVolume,
+    backupPlace: () => base.backups.replicaPlace,
     backedUp: () => base.service.backedUp(),
     readDirectly: async (sql) => (threads === "onDemand" ? directReads().query(sql, []) : null),
     memberUrlsChanged: () => clients?.threads?.sendMemberUrls(),

@@ -2,6 +2,7 @@
 export { BackupClock, liesInFuture } from "./backup-clock.ts";
 export { Lineage } from "./lineage.ts";
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
+export { type PastDatabase, type PastFailure, withPastDatabase } from "./past-reader.ts";
 export { BackupReplica } from "./replica.ts";
 export { noFilesError } from "./replica-plan.ts";
 export { ReplicaReader } from "./replica-reader.ts";

@@ -1,10 +1,9 @@
 import { done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
 import { type Clock, type FileHandle, type Timers, yieldToEvents } from "../../ports/mod.ts";
-import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
+import { DatabaseFile, type LtxHeader, type Txid } from "../../storage/ltx/mod.ts";
 import type { IdentityFile } from "../age/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
 import { clocksAgree } from "./backup-clock.ts";
-import { DatabaseFile } from "./database-file.ts";
 import { BackupReplica, fileError } from "./replica.ts";
 import type { ReplicaFile } from "./replica-files.ts";
 import { planRestore, type ReplicaPlan, restorableStates, type StateTimes } from "./replica-plan.ts";
@@ -42,6 +41,14 @@ export interface RestoreEvents {
   received(bytes: number): void;
 }
 
+/** A `DatabaseFile`, which may be in another thread. */
+interface RestoreSink {
+  feed(chunk: Uint8Array): Outcome<null> | Promise<Outcome<null>>;
+  endFile(): Outcome<LtxHeader> | Promise<Outcome<LtxHeader>>;
+}
+
+type Restored = Outcome<LtxHeader & Pick<ReplicaPlan, "warning">>;
+
 /** A file's contents, either streamed or prefetched. */
 type Content = ReadableStream<Uint8Array> | readonly Uint8Array[];
 
@@ -77,26 +84,38 @@ export class ReplicaReader {
    * Restores a state into an empty file. Returns the header of the last file that was applied. With `readsTwins`, it also applies the files
    * that have the same changes in another level, because Litestream and later restores may choose those.
    */
-  async restore(
+  restore(target: RestoreTarget, into: FileHandle, events: RestoreEvents, readsTwins = false): Promise<Restored> {
+    return this.restoreTo(target, new DatabaseFile(into, this.#hasher), events, readsTwins);
+  }
+
+  async restoreTo(
     target: RestoreTarget,
-    into: FileHandle,
+    sink: RestoreSink,
     events: RestoreEvents,
     readsTwins = false,
-  ): Promise<Outcome<LtxHeader & Pick<ReplicaPlan, "warning">>> {
-    const database = new DatabaseFile(into, this.#hasher);
+  ): Promise<Restored> {
+    const applied: LtxHeader[] = [];
     for (let replans = 0; replans < replansMax; replans++) {
-      const plan = await this.#plan(target, database, readsTwins);
+      const plan = await this.#plan(target, applied.at(-1)?.last ?? 0, readsTwins);
       if (!plan.ok) return plan;
       events.planned(plan.value);
-      const applied = await this.#apply(plan.value.files, database, events);
-      if (!applied.ok) return applied;
+      const end = await this.#apply(plan.value.files, sink, events, applied);
+      if (!end.ok) return end;
       const { warning } = plan.value;
-      if (applied.value === "complete") return done({ ...present(database.header, "a plan has files"), warning });
+      if (end.value === "complete") return done({ ...present(applied.at(-1), "a plan has files"), warning });
     }
     return failed("files are being deleted faster than they can be read");
   }
 
-  async #plan(target: RestoreTarget, { header }: DatabaseFile, readsTwins: boolean): Promise<Outcome<ReplicaPlan>> {
+  /** Returns the largest size that a file reaches while this state is restored into it. */
+  async peakBytes(target: RestoreTarget): Promise<Outcome<number>> {
+    const plan = await this.#plan(target, 0, false);
+    if (!plan.ok) return plan;
+    const headers = await this.#headersOf(plan.value.files, (file) => this.#replica.header(file, this.#signal));
+    return done(headers.reduce((most, header) => Math.max(most, header ? header.pageSize * header.pageCount : 0), 0));
+  }
+
+  async #plan(target: RestoreTarget, reached: Txid | 0, readsTwins: boolean): Promise<Outcome<ReplicaPlan>> {
     const files = await this.#replica.files(this.#signal, levels);
     const { layout, store } = this.#place;
     if (files.length === 0 && (await store.hasDir(layout.ownKey(oldDir), this.#signal, oldKeyForm)))
@@ -105,7 +124,7 @@ export class ReplicaReader {
       nowMs: this.#ports.clock.nowMs(),
       headersOf: (some) => this.#headersOf(some, (file) => this.#datedHeader(file)),
     };
-    const plan = await planRestore(files, target, times, header?.last ?? 0);
+    const plan = await planRestore(files, target, times, reached);
     if (!plan.ok || !readsTwins) return plan;
     const twinsOf = ({ first, last }: ReplicaFile): readonly ReplicaFile[] =>
       files.filter((file) => file.first === first && file.last === last);
@@ -132,18 +151,21 @@ export class ReplicaReader {
     return headers;
   }
 
+  /** Adds the header of each file to `applied`. */
   async #apply(
     files: readonly ReplicaFile[],
-    database: DatabaseFile,
+    sink: RestoreSink,
     events: RestoreEvents,
+    applied: LtxHeader[],
   ): Promise<Outcome<"complete" | "vanished">> {
     for (const [at, { key }] of files.entries()) {
       this.#readAhead(files.slice(at, at + readAheadMax));
       const content = await (this.#ahead.get(key) ?? this.#open(key));
       this.#ahead.delete(key);
       if (content === null) return done("vanished");
-      const applied = await database.apply(this.#received(content, events));
-      if (!applied.ok) return failed(fileError(key, applied.error));
+      const header = await this.#feed(content, sink, events);
+      if (!header.ok) return failed(fileError(key, header.error));
+      applied.push(header.value);
     }
     return done("complete");
   }
@@ -165,13 +187,15 @@ export class ReplicaReader {
     return body === null ? null : this.#identity.decrypted(body, key);
   }
 
-  /** Passes chunks on and yields to the event loop in between, because reading from a directory would never yield. */
-  async *#received(content: Content, events: RestoreEvents): AsyncIterable<Uint8Array> {
+  /** Yields to the event loop between chunks, because reading from a directory would never yield. */
+  async #feed(content: Content, sink: RestoreSink, events: RestoreEvents): Promise<Outcome<LtxHeader>> {
     for await (const chunk of content) {
       events.received(chunk.length);
-      yield chunk;
+      const fed = await sink.feed(chunk);
+      if (!fed.ok) return fed;
       await yieldToEvents(this.#ports.timers);
       this.#signal.throwIfAborted();
     }
+    return sink.endFile();
   }
 }

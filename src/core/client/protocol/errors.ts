@@ -38,6 +38,7 @@ export const statementFailure = ({ message, code, extended_code }: HranaFailure)
 /** Returns the error code for a plain-text error response. */
 export function refusalCode(status: number, message: string): string {
   if (status === 404 && message.startsWith(noSuchDatabase)) return "NO_SUCH_DATABASE";
+  if (status === 400 && message.startsWith("at: ")) return "ARGS_INVALID";
   // The leader can't tell whether the write of an automatic key has run.
   if (status === 409 && message.includes("idempotency key")) return "OUTCOME_UNKNOWN";
   return status === 503 ? "UNAVAILABLE" : "FAILED";

@@ -6,6 +6,7 @@ export { DirectReads } from "./direct-reads.ts";
 export { NamedDatabases } from "./named-databases.ts";
 export { NodeErasure } from "./node-erasure.ts";
 export { NodeProbes } from "./node-probes.ts";
+export { PastDatabases } from "./past-databases.ts";
 export { PeerService } from "./peer-service.ts";
 export type { VacuumTimes } from "./status-report.ts";
 export { stateNames } from "./store-report.ts";

@@ -1,4 +1,5 @@
 /** storage/ltx: encodes and decodes LTX files, Litestream's format for changed pages. */
+export { DatabaseFile } from "./database-file.ts";
 export {
   encodeLtxHeader,
   type LtxHeader,

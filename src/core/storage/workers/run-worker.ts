@@ -13,7 +13,12 @@ import {
 import type { ModuleDescription, ScriptPlace, ScriptThreadData } from "../../sql/extensions/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { QueryLog, SlowLog, StatementCollector } from "../../sql/statistics/mod.ts";
-import { importBackgroundWorker } from "../background/mod.ts";
+import {
+  type ExtractionData,
+  type ExtractionReply,
+  importBackgroundWorker,
+  importExtraction,
+} from "../background/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { InlineReader, InlineReaderOptions } from "../reader/mod.ts";
 import { importInlineReader, importReaderWorker } from "../reader/mod.ts";
@@ -37,7 +42,8 @@ import { importEngineWorker, importInlineWriter } from "../writer/mod.ts";
 import { pinDirectory } from "./pinned-directory.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
 
-type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileReply | ModuleDescription;
+type FromWorker =
+  FromEngine | FromReader | FromBackground | PasswordChecked | FileReply | ModuleDescription | ExtractionReply;
 type ProgramPorts = WorkerPorts & { readonly timers: Pick<Timers, "after"> };
 type InlinePorts = WorkerPorts & Pick<DirPorts, "collector">;
 type StorageRole = Exclude<WorkerRole, "serving">;
@@ -46,7 +52,7 @@ type Post = (message: FromWorker, transfer?: readonly ArrayBuffer[]) => void;
 type Receive = (message: never) => unknown;
 
 /** Threads without durable state, which the node can simply replace when they fail. */
-const replaceable: readonly WorkerRole[] = ["reader", "passwords", "files", "modules", "scripts"];
+const replaceable: readonly WorkerRole[] = ["reader", "passwords", "files", "modules", "scripts", "extraction"];
 
 /**
  * The entry point of a worker thread. An unexpected error is reported once as `failed`, and the thread then ignores all
@@ -113,6 +119,10 @@ const programs: Record<
   modules: async (_scope, _ports, post) => {
     const { describeModule } = await importScriptWorker();
     return done(async (url: string) => post(await describeModule(url)));
+  },
+  extraction: async ({ data }, ports, post) => {
+    const { startExtraction } = await importExtraction();
+    return done(await startExtraction(data as ExtractionData, ports, post));
   },
   scripts: async ({ data }) => (await importScriptWorker()).runScripts(data as ScriptThreadData),
 };

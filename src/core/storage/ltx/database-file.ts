@@ -1,6 +1,8 @@
-import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
+import { done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
 import type { FileHandle } from "../../ports/mod.ts";
-import { type LtxHeader, type LtxPage, LtxReader, lockPage } from "../../storage/ltx/mod.ts";
+import type { LtxHeader } from "./header.ts";
+import { type LtxPage, LtxReader } from "./ltx-reader.ts";
+import { lockPage } from "./page-order.ts";
 
 /** Adjacent pages are combined into writes of up to this size. */
 const writeBytes = 256 * 1024;
@@ -10,6 +12,9 @@ export class DatabaseFile {
   readonly #file: FileHandle;
   readonly #hasher: Hasher;
   #header: LtxHeader | null = null;
+  #reader: LtxReader;
+  /** The number of new pages in the current file so far. */
+  #growth = 0;
   /** Adjacent pages that have not been written yet. */
   readonly #pages = new Uint8Array(writeBytes);
   #pagesAt = 0;
@@ -19,6 +24,7 @@ export class DatabaseFile {
   constructor(file: FileHandle, hasher: Hasher) {
     this.#file = file;
     this.#hasher = hasher;
+    this.#reader = new LtxReader(hasher);
   }
 
   /** The header of the last file applied, or null if there was none. */
@@ -26,23 +32,27 @@ export class DatabaseFile {
     return this.#header;
   }
 
-  /** Applies the next file, whose bytes are `chunks`. An error completes the sentence "the file …", and leaves the database unusable. */
-  async apply(chunks: AsyncIterable<Uint8Array>): Promise<Outcome<null>> {
-    const reader = new LtxReader(this.#hasher);
-    let growth = 0;
-    for await (const chunk of chunks) {
-      reader.feed(chunk);
-      for (;;) {
-        const page = reader.next();
-        if (!page.ok) return page;
-        if (page.value === null) break;
-        if (page.value.pgno > this.#pageCountBefore(reader.header)) growth++;
-        this.#write(page.value);
-      }
+  /** Applies the next bytes of the current file. An error completes the sentence "the file …", and leaves the database unusable. */
+  feed(chunk: Uint8Array): Outcome<null> {
+    const reader = this.#reader;
+    reader.feed(chunk);
+    for (;;) {
+      const page = reader.next();
+      if (!page.ok) return page;
+      if (page.value === null) return done(null);
+      if (page.value.pgno > this.#pageCountBefore(reader.header)) this.#growth++;
+      this.#write(page.value);
     }
+  }
+
+  /** Returns the header of the current file, after which the next one begins. Errors are as for `feed`. */
+  endFile(): Outcome<LtxHeader> {
+    const reader = this.#reader;
+    const growth = this.#growth;
+    this.#reader = new LtxReader(this.#hasher);
+    this.#growth = 0;
     const end = reader.end();
-    if (!end.ok || reader.header === null) return end;
-    return this.#finish(reader.header, growth);
+    return end.ok ? this.#finish(present(reader.header, "a whole file has a header"), growth) : end;
   }
 
   /** Returns the number of existing pages, which the next file may omit. If the page size changes, all pages are new. */
@@ -50,7 +60,7 @@ export class DatabaseFile {
     return this.#header !== null && this.#header.pageSize === next?.pageSize ? this.#header.pageCount : 0;
   }
 
-  #finish(header: LtxHeader, growth: number): Outcome<null> {
+  #finish(header: LtxHeader, growth: number): Outcome<LtxHeader> {
     const { pageSize, pageCount } = header;
     const before = this.#pageCountBefore(header);
     const lock = lockPage(pageSize);
@@ -59,7 +69,7 @@ export class DatabaseFile {
     this.#flush();
     this.#file.truncate(pageCount * pageSize);
     this.#header = header;
-    return done(null);
+    return done(header);
   }
 
   #write({ pgno, bytes }: LtxPage): void {
