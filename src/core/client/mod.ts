@@ -4,10 +4,12 @@ export type * from "./calls/mod.ts";
 export {
   anyCopy,
   batchResults,
+  checkedKey,
   checkedMode,
   closedFailure,
   consistencyOf,
   decodeValue,
+  drizzleInputOf,
   encodeBatch,
   encodeExecution,
   encodeScript,
@@ -28,6 +30,7 @@ export {
   sql,
   staleFailure,
   statementFailure,
+  untilAborted,
 } from "./calls/mod.ts";
 export { asOpened, ClientDatabase } from "./client-database.ts";
 export { ConcurrencyLimiter } from "./concurrency-limiter.ts";

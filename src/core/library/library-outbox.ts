@@ -3,19 +3,31 @@ import { parseJson } from "../base/mod.ts";
 import {
   type BatchStatement,
   type ClientDatabase,
+  checkedKey,
   type Database,
+  type DrizzleInput,
+  type DrizzleSql,
   decodeValue,
+  drizzleInputOf,
   type EncodedStatement,
   encodeBatch,
   failure,
+  hasCode,
   type Outbox,
+  type OutboxSnapshot,
+  type OutboxStatement,
   type OutboxStatus,
+  type OutboxWrite,
+  type RejectedWrite,
   rawCalls,
+  untilAborted,
 } from "../client/mod.ts";
-import type { OutboxStatus as NodeStatus, OutboxCall } from "../service/mod.ts";
+import type { OutboxStatus as NodeStatus, OutboxCall, OutboxPage, OutboxRow, WriteBody } from "../service/mod.ts";
+import { idempotencyKeyOf } from "../sql/results/mod.ts";
 import type { NodeTransport } from "./node-transport.ts";
 
 const flushMsDefault = 30_000;
+const pageLength = 1_000;
 const encoder = new TextEncoder();
 
 type Send = NodeTransport["outbox"];
@@ -37,14 +49,70 @@ export function withOutbox(database: ClientDatabase, send: Send, name?: string):
 function outboxOver(send: Send, database: string | undefined, settings: () => Settings): Outbox {
   const status = async (call: OutboxCall): Promise<OutboxStatus> => statusOf(await send<NodeStatus>(call));
   const count = async (call: OutboxCall): Promise<number> => (await send<{ count: number }>(call)).count;
+  const write = (statements: readonly OutboxStatement[]): WriteBody => ({
+    format: "single",
+    body: bodyOf(statements, settings()),
+  });
   return {
-    add: async (statements) => send({ type: "add", format: "single", body: bodyOf(statements, settings()), database }),
+    async add(statements, options) {
+      const key = checkedKey(known(options, ["key"]).key);
+      const qualified = key === undefined ? undefined : idempotencyKeyOf("", key, null).key;
+      return send({ type: "add", ...write(statements), database, key: qualified });
+    },
     status: async ({ after, limit } = {}) => status({ type: "status", after: after ?? null, limit }),
+    list: (options) => allWrites(send, options),
+    watch: (options) => snapshots(send, options),
     flush: async ({ timeoutMs = flushMsDefault } = {}) => status({ type: "flush", timeoutMs }),
-    resendRejected: async (...id) => count({ type: "resend", id: chosenId(id) }),
+    async resendRejected(...given) {
+      const id = chosenId(given);
+      const options = known(given[1], ["statements"]);
+      if (id === null || !("statements" in options)) return count({ type: "resend", id });
+      return count({ type: "replace", id, ...write(options.statements) });
+    },
     forgetRejected: async (...id) => count({ type: "forget", id: chosenId(id) }),
     rejectHeld: () => count({ type: "reject-held" }),
   };
+}
+
+/** An option that is ignored, such as a misspelled key, would leave a write unprotected. */
+function known<Options extends object>(options: Options | undefined, names: readonly string[]): Partial<Options> {
+  if (options === undefined) return {};
+  const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
+  const unknown = isObject ? Object.keys(options).find((name) => !names.includes(name)) : undefined;
+  if (isObject && unknown === undefined) return options;
+  throw failure(
+    "ARGS_INVALID",
+    `expected an object with the options ${names.join(", ")}, found ${unknown ?? "no object"}`,
+  );
+}
+
+async function* allWrites(send: Send, options: Parameters<Outbox["list"]>[0]): AsyncGenerator<OutboxWrite> {
+  const { state = null } = known(options, ["state"]);
+  let after: string | null = null;
+  do {
+    const page: OutboxPage = await send({ type: "list", state, after, limit: pageLength });
+    yield* page.writes.map(writeOf);
+    after = page.next;
+  } while (after !== null);
+}
+
+async function* snapshots(send: Send, options: Parameters<Outbox["watch"]>[0]): AsyncGenerator<OutboxSnapshot> {
+  const { state = null, limit, signal = null } = known(options, ["state", "limit", "signal"]);
+  const ask = (unlike?: string): Promise<OutboxPage> =>
+    untilAborted(signal, () => send({ type: "list", state, after: null, limit, unlike }));
+  // A node that stops or restarts interrupts the wait, and the next call tells which it is.
+  const afterInterruption = (error: unknown): Promise<OutboxPage> =>
+    hasCode(error, "UNAVAILABLE") || hasCode(error, "OUTCOME_UNKNOWN") ? ask() : Promise.reject(error);
+  let page = await ask();
+  try {
+    for (;;) {
+      const { version, pending, bytes, problem, rejected_count: rejectedCount, writes, next } = page;
+      yield { pending, bytes, problem, rejectedCount, writes: writes.map(writeOf), hasMore: next !== null };
+      while (page.version === version) page = await ask(version).catch(afterInterruption);
+    }
+  } catch (error) {
+    if (!hasCode(error, "CLOSED")) throw error;
+  }
 }
 
 /** An ID that is `undefined` by mistake must not stand for all writes. */
@@ -63,8 +131,9 @@ interface Steps {
  * Returns the steps of `batch` without its BEGIN, COMMIT and ROLLBACK. Unlike rqlite's JSON, this format keeps every value's type.
  * The kept PRAGMAs come first, as steps, because a hub of 0.8.0 would ignore them in a baton.
  */
-function bodyOf(statements: readonly BatchStatement[], settings: Settings): Uint8Array {
-  const steps = (encodeBatch(statements) as Steps).batch.steps.slice(1, -2);
+function bodyOf(statements: readonly OutboxStatement[], settings: Settings): Uint8Array {
+  if (!Array.isArray(statements)) throw failure("ARGS_INVALID", "a write must be an array of statements");
+  const steps = (encodeBatch(statements.map(batchStatementOf)) as Steps).batch.steps.slice(1, -2);
   const plain = steps.map(({ stmt: { want_rows: _, ...stmt } }) => ({ stmt }));
   const pragmas = Object.entries(plain.length === 0 ? {} : settings).map(([name, value]) => ({
     stmt: { sql: `PRAGMA ${name} = ${value}` },
@@ -72,6 +141,23 @@ function bodyOf(statements: readonly BatchStatement[], settings: Settings): Uint
   }));
   return encoder.encode(JSON.stringify({ batch: { steps: [...pragmas, ...plain] } }));
 }
+
+/** Takes the SQL and the values out of a query of Drizzle or Kysely, without running it. */
+function batchStatementOf(statement: OutboxStatement): BatchStatement {
+  if (typeof statement !== "object" || statement === null) return statement;
+  if ("toSQL" in statement) return withValues(statement.toSQL());
+  // Drizzle's `run` and prepared queries have only this method.
+  if ("getQuery" in statement) return withValues(statement.getQuery());
+  if ("isRawBuilder" in statement)
+    throw failure("ARGS_INVALID", "Kysely's sql template has no dialect yet: pass the result of its compile(kysely)");
+  const compiled = "compile" in statement ? statement.compile() : statement;
+  return "parameters" in compiled ? ([compiled.sql, ...compiled.parameters] as BatchStatement) : compiled;
+}
+
+const withValues = ({ sql, params }: DrizzleSql): BatchStatement => [
+  sql,
+  ...(params as readonly DrizzleInput[]).map(drizzleInputOf),
+];
 
 /** Reverses `bodyOf`. Returns null for any other body. */
 function statementsOf(body: string): readonly BatchStatement[] | null {
@@ -89,8 +175,15 @@ function statementOf({ sql, args = [], named_args: named }: EncodedStatement): B
   return [sql, Object.fromEntries(named.map(({ name, value }) => [name, decodeValue(value)]))];
 }
 
+const writeOf = ({ added_at: addedAt, ...row }: OutboxRow): OutboxWrite =>
+  ({
+    ...row,
+    addedAt,
+    statements: row.code === "WRITE_DAMAGED" ? null : statementsOf(row.body),
+  }) as OutboxWrite;
+
 const statusOf = ({ rejected_count: rejectedCount, rejected, ...others }: NodeStatus): OutboxStatus => ({
   ...others,
   rejectedCount,
-  rejected: rejected.map((write) => ({ ...write, statements: statementsOf(write.body) })),
+  rejected: rejected.map(writeOf) as readonly RejectedWrite[],
 });

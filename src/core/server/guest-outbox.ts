@@ -1,15 +1,24 @@
+import { hashForOutbox } from "../auth/mod.ts";
 import { dataPaths, done, failed, type Hasher, type Outcome } from "../base/mod.ts";
 import type { HubNetwork } from "../edge/device/mod.ts";
 import type { Outbox } from "../edge/outbox/mod.ts";
 import type { OutboxTarget } from "../peers/wire/mod.ts";
 import { ThreadFiles } from "../ports/mod.ts";
-import { type OutboxCall, type OutboxReply, oneDatabaseRefusals } from "../service/mod.ts";
-import { noSuchDatabase } from "../sql/request/mod.ts";
-import { refusal, type TextReply, unavailable } from "../sql/results/mod.ts";
+import {
+  housekeeper,
+  internalOptions,
+  type OutboxCall,
+  type OutboxReply,
+  OwnSql,
+  oneDatabaseRefusals,
+} from "../service/mod.ts";
+import { noSuchDatabase, type SettledWrite, settledWriteOf, settledWritesQuery } from "../sql/request/mod.ts";
+import { optionsOf, refusal, type TextReply, unavailable } from "../sql/results/mod.ts";
 import type { Built, NodeBase } from "./node-stages.ts";
 
 /** A till adds a write every few minutes, and should not wait for a thread to start each time. */
 const threadIdleMs = 3_600_000;
+const lookUpMsMax = 5_000;
 const noTarget = unavailable("this guest has to reach its hub first, to learn which database its writes are for");
 
 /** Connects an outbox to the rest of a guest. A guest that has never used its outbox loads no code and starts no thread for it. */
@@ -62,6 +71,10 @@ export class GuestOutbox {
         isMisfit: () => host.copy.misfit !== null,
         locate: (target) => this.#locate(target),
       },
+      copy: {
+        version: () => host.node.commitIndex,
+        settledWrites: (target, secrets) => this.#settledWrites(target, secrets),
+      },
       targetOf: (database) => this.#targetOf(database),
       failed: life.breakOff,
     });
@@ -83,6 +96,20 @@ export class GuestOutbox {
     if (identity === undefined)
       return failed(unavailable(`this guest's copy can't tell now which database is called ${name}`));
     return identity === null ? failed(noSuchDatabase(name)) : done({ type: "named", name, identity });
+  }
+
+  async #settledWrites(target: OutboxTarget, secrets: readonly string[]): Promise<readonly SettledWrite[] | null> {
+    const { host } = this.#built;
+    if (!host.isOpen || !host.copy.isReadable) return null;
+    const located = await this.#locate(target);
+    const choice = located.type === "named" ? { database: located.name } : {};
+    const secretOf = new Map(secrets.map((secret) => [hashForOutbox("file", secret), secret]));
+    const rows = await new OwnSql(this.#base.service, housekeeper).query<readonly unknown[]>(
+      settledWritesQuery([...secretOf.keys()]),
+      internalOptions("none", optionsOf(choice), lookUpMsMax),
+    );
+    if (!rows.ok) return "code" in rows.error && rows.error.code === "NO_SUCH_DATABASE" ? [] : null;
+    return rows.value.map(settledWriteOf).map((write) => ({ ...write, file: secretOf.get(write.file) ?? "" }));
   }
 
   async #locate(target: OutboxTarget): Promise<OutboxTarget> {

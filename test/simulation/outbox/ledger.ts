@@ -1,5 +1,5 @@
 /** What the checker knows about the writes that were added to outboxes, and the rules that they must follow. */
-import type { OutboxStatus, RejectedRow } from "../../../src/core/service/mod.ts";
+import type { OutboxRow, OutboxStatus } from "../../../src/core/service/mod.ts";
 import { check } from "../edge/edge-checks.ts";
 
 /** A database of the hub. Its name is null for the default one. */
@@ -31,14 +31,14 @@ export function statementsOf({ number, kind }: Write, note: string): [string, ..
   ];
 }
 
-export const numberOf = ({ body }: RejectedRow): number => Number(/-- write (\d+)/.exec(body)?.[1]);
+export const numberOf = ({ body }: OutboxRow): number => Number(/-- write (\d+)/.exec(body)?.[1]);
 
 /** What one device has to do about a write. */
 export interface Duty {
   readonly write: Write;
   /** False if the device may not have the write, because an answer was lost. */
   readonly isCertain: boolean;
-  /** What `add` has returned, unless the write may have been sent again since. */
+  /** What `add` has returned, unless its answer was lost. */
   readonly id: string | null;
   /** The write has taken its place in the order between these times. */
   readonly fromMs: number;
@@ -56,7 +56,8 @@ export interface SettledDevice {
 }
 
 const constraintError = "NOT NULL constraint failed: receipts.a";
-const isGivenUp = ({ error }: RejectedRow): boolean => error.startsWith("the hub no longer has this write's database");
+const isGivenUp = ({ error }: OutboxRow): boolean =>
+  error?.startsWith("the hub no longer has this write's database") === true;
 
 export class Ledger {
   readonly #writes: Write[] = [];
@@ -115,7 +116,7 @@ export class Ledger {
       check((duty?.id ?? row.id) === row.id, "a rejected write has the ID that add has returned", where);
       if (write === undefined || isGivenUp(row)) continue;
       check(write.kind !== "sound", "a passing obstacle rejects nothing", where);
-      check(row.error.includes(constraintError), "a rejected write has its error", where);
+      check(row.error?.includes(constraintError) === true, "a rejected write has its error", where);
       check(!this.#places.has(write), "no write is both applied and rejected", where);
     }
   }

@@ -10,6 +10,7 @@ import { FleetRun } from "../guests/fleet-run.ts";
 import { filesIn } from "../guests/tenant.ts";
 import { Embedded } from "../harness/embedded.ts";
 import type { Simulation } from "../harness/simulation.ts";
+import { type DeviceStage, damageLastBlock, drainWithoutRoom, resendFromImage } from "./device-episodes.ts";
 import { forgeMarks } from "./forged-marks.ts";
 import { Ledger, type SettledDevice, type Shop, shopSql } from "./ledger.ts";
 import { Till, type TillImage } from "./till.ts";
@@ -45,7 +46,17 @@ export class OutboxRun extends FleetRun {
 
   protected async play(): Promise<void> {
     await this.#setUp();
+    const stage: DeviceStage = {
+      fleet: this.fleet,
+      faults: this.faults,
+      addForAWhile: () => this.#addForAWhile(),
+      setGates: (isOpen) => this.#setGates(isOpen),
+      compare: () => this.compare(),
+    };
     const episodes = this.draw(episodeCount, {
+      "damaged last block": () => damageLastBlock(stage, this.anyOf(this.#tills)),
+      "no room to drain": () => drainWithoutRoom(stage, this.anyOf(this.#tills)),
+      "resend from an image": () => resendFromImage(stage, this.anyOf(this.#tills)),
       "full device": () => this.whileBusy(() => this.#fillDevice()),
       "I/O errors": () => this.whileBusy(() => this.#failAccesses()),
       "full hub": () => this.whileBusy(() => this.#fillHub()),
@@ -125,7 +136,7 @@ export class OutboxRun extends FleetRun {
     return this.fleet.during(work, [...steps, ...otherSteps]);
   }
 
-  /** Also resends and forgets. This doesn't go with images of a device, because a write that two of them send again runs twice. */
+  /** Also resends and forgets. This doesn't go with images of a device, because one could resend a write that the other has forgotten. */
   protected whileBusy(work: () => Promise<void>): Promise<void> {
     const steps = this.#tills.map((till) => async () => {
       await till.tend();

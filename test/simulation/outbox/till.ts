@@ -36,6 +36,8 @@ export class Till {
   readonly #fleet: Fleet;
   readonly #embedded: Embedded;
   readonly #rng: Rng;
+  /** Confirmed writes with keys, which nobody will forget. */
+  #repeatable: { readonly id: string | undefined; send(): Promise<Outcome> }[] = [];
 
   constructor(node: SimulatedNode, fleet: Fleet, embedded: Embedded) {
     this.node = node;
@@ -51,6 +53,7 @@ export class Till {
   /** The device must be off. */
   restore({ disk, duties, only, token }: TillImage): void {
     this.node.restore(disk);
+    this.#repeatable = [];
     this.duties = new Map(duties);
     this.only = only;
     this.token = token;
@@ -63,10 +66,15 @@ export class Till {
     const statements = statementsOf(write, "n".repeat(this.#rng.chance(0.01) ? 600_000 : this.#rng.below(3000)));
     const fromMs = sim.nowMs;
     const format = this.#embedded.hasStarted(node) && this.#rng.chance(0.4) ? "single" : "json";
-    const outcome =
-      format === "single"
-        ? await this.#inLibrary((db) => (database === null ? db : db.database(database)).outbox.add(statements))
-        : outcomeOf(await this.#fleet.send(node, database === null ? "/outbox" : `/outbox?db=${database}`, statements));
+    const key = this.#rng.chance(0.5) ? `write ${write.number}` : undefined;
+    const extras = key === undefined ? {} : { headers: { "idempotency-key": key } };
+    const send = async (name: string | null): Promise<Outcome> =>
+      format === "single" && this.#embedded.hasStarted(node)
+        ? this.#inLibrary((db) => (name === null ? db : db.database(name)).outbox.add(statements, { key }))
+        : outcomeOf(await this.#fleet.send(node, name === null ? "/outbox" : `/outbox?db=${name}`, statements, extras));
+    const outcome = key === undefined ? await send(database) : await this.#retried(() => send(database));
+    if (key !== undefined && outcome.type === "done" && write.kind === "sound")
+      this.#repeatable.push({ id: outcome.id, send: () => send(database === null ? null : write.shop.name) });
     sim.line(
       node.name,
       `adds the ${write.kind} write ${write.number} for ${write.shop.name}: ${JSON.stringify(outcome)}`,
@@ -76,6 +84,26 @@ export class Till {
     else if (outcome.type === "done")
       duties.set(write.number, { write, isCertain: true, id: outcome.id ?? "", fromMs, untilMs: sim.nowMs });
     else duties.set(write.number, { write, isCertain: false, id: null, fromMs, untilMs: Number.POSITIVE_INFINITY });
+  }
+
+  /** After a lost answer, only a confirmation tells more, because a refusal concerns the retry alone. */
+  async #retried(send: () => Promise<Outcome>): Promise<Outcome> {
+    let outcome = await send();
+    for (let left = 3; left > 0 && outcome.type === "unknown"; left--) {
+      await this.#fleet.sim.sleep(700);
+      const retry = await send();
+      if (retry.type === "done") outcome = retry;
+    }
+    return outcome;
+  }
+
+  /** Adds an earlier write again with its key, whatever has become of it. */
+  async #repeat(): Promise<void> {
+    const [first] = this.#rng.shuffled(this.#repeatable);
+    const outcome = await first?.send();
+    if (outcome?.type !== "done") return;
+    this.#fleet.sim.coverage.hit("outbox: key repeated");
+    check(outcome.id === first?.id, "a repeated key returns the first ID", `${first?.id}, then ${outcome.id}`);
   }
 
   /** Returns null if the device doesn't answer. */
@@ -94,9 +122,10 @@ export class Till {
     return { ...status, rejected };
   }
 
-  /** Sends one rejected write again, or forgets it. */
+  /** Repeats a key, and sends one rejected write again or forgets it. */
   async tend(): Promise<void> {
     const { sim } = this.#fleet;
+    await this.#repeat();
     const [row] = this.#rng.shuffled((await this.status())?.rejected ?? []);
     const duty = row && this.duties.get(numberOf(row));
     if (row === undefined || duty === undefined) return;
@@ -112,8 +141,8 @@ export class Till {
     if (type === "refused") return;
     if (action === "forget" && type === "done") this.#forgotten(write);
     else if (action === "forget") this.duties.set(write.number, { ...duty, isCertain: false });
-    else if (type === "done") this.duties.set(write.number, { ...duty, id: null, fromMs, untilMs: sim.nowMs });
-    else this.duties.set(write.number, { ...duty, id: null, untilMs: Number.POSITIVE_INFINITY });
+    else if (type === "done") this.duties.set(write.number, { ...duty, fromMs, untilMs: sim.nowMs });
+    else this.duties.set(write.number, { ...duty, untilMs: Number.POSITIVE_INFINITY });
   }
 
   /** Only for a settled device, whose duties are those for its rejected writes. */
@@ -121,13 +150,25 @@ export class Till {
     const fromMs = this.#fleet.sim.nowMs;
     await this.#fleet.fetch(this.node, "/outbox/rejected", null, { method: "POST" });
     for (const [number, duty] of this.duties)
-      this.duties.set(number, { ...duty, id: null, fromMs, untilMs: this.#fleet.sim.nowMs });
+      this.duties.set(number, { ...duty, fromMs, untilMs: this.#fleet.sim.nowMs });
   }
 
   /** Only for a settled device. Its writes aren't barred, because a clone may have them too. */
   async forgetAll(): Promise<void> {
     await this.#fleet.fetch(this.node, "/outbox/rejected", null, { method: "DELETE" });
     this.duties.clear();
+    this.#repeatable = [];
+  }
+
+  /** Ends the duties for the writes that the device reports as damaged. None of them may have been sent. */
+  async forgetDamaged(): Promise<void> {
+    this.#repeatable = [];
+    for (const { id, code } of (await this.status())?.rejected ?? []) {
+      if (code !== "WRITE_DAMAGED") continue;
+      await this.#fleet.fetch(this.node, `/outbox/rejected/${id}`, null, { method: "DELETE" });
+      for (const duty of this.duties.values()) if (duty.id === id) this.#forgotten(duty.write);
+      this.#fleet.sim.coverage.hit("outbox: damage reported");
+    }
   }
 
   #forgotten(write: Write): void {

@@ -57,16 +57,30 @@ const consoleFile = { ...html, ...file("*/*") };
 const named = json("DatabaseName", { name: "acme" });
 const lease = jsonOf(object({ id: integer, ttl_ms: integer }));
 const ofLease: Details = { takes: ["id", "db", "timeout"], also: { 409: text } };
-const outboxStatus = jsonOf(
-  object({
-    pending: integer,
-    bytes: integer,
-    problem: nullable(string),
-    rejected_count: integer,
-    rejected: listOf(object({ id: string, error: string, body: string }, { db: string })),
-    next: nullable(string),
-  }),
+const outboxCounts = {
+  pending: integer,
+  bytes: integer,
+  problem: nullable(string),
+  rejected_count: integer,
+  next: nullable(string),
+};
+const outboxWrites = listOf(
+  object(
+    {
+      id: string,
+      state: { ...string, enum: ["pending", "rejected"] },
+      key: nullable(string),
+      added_at: nullable(string),
+      error: nullable(string),
+      code: nullable(string),
+      body: string,
+    },
+    { db: string },
+  ),
 );
+const outboxStatus = jsonOf(object({ ...outboxCounts, rejected: outboxWrites }));
+const outboxPage = { ...outboxCounts, writes: outboxWrites };
+const outboxEvent = object({ type: string }, { ...outboxPage, reason: string, message: string });
 const writeCount = jsonOf(object({ count: integer }));
 const ofOutbox = (...takes: readonly ParameterKey[]): Details => ({ takes, also: { 404: text, 501: text } });
 
@@ -196,10 +210,10 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     "POST /outbox": op(
       "addToOutbox",
       "Store a write on a guest, for the hub to run later",
-      jsonOf(object({ id: string })),
+      jsonOf(object({ id: string }, { warning: string })),
       {
         note: "The statements are one transaction, which the hub applies once or rejects.",
-        ...ofOutbox("db"),
+        ...ofOutbox("db", "Idempotency-Key"),
         body: writes,
       },
     ),
@@ -209,6 +223,15 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       outboxStatus,
       ofOutbox("after.outbox", "limit.outbox", "pretty"),
     ),
+    "GET /outbox/writes": op(
+      "listOutbox",
+      "List the pending and the rejected writes",
+      { ...jsonOf(object(outboxPage)), ...events(outboxEvent) },
+      {
+        note: "If `Accept` names a stream, the page comes again after each change.",
+        ...ofOutbox("state.outbox", "after.outbox", "limit.outbox", "pretty"),
+      },
+    ),
     "POST /outbox/flush": op(
       "flushOutbox",
       "Wait until the hub has run the pending writes",
@@ -217,7 +240,12 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     ),
     "POST /outbox/rejected": op("resendAllRejected", "Send all rejected writes again", writeCount, ofOutbox()),
     "DELETE /outbox/rejected": op("forgetAllRejected", "Forget all rejected writes", writeCount, ofOutbox()),
-    "POST /outbox/rejected/*": op("resendRejected", "Send a rejected write again", writeCount, ofOutbox("id.outbox")),
+    "POST /outbox/rejected/*": op("resendRejected", "Send a rejected write again", writeCount, {
+      note: "The write keeps its ID. A body replaces its statements.",
+      ...ofOutbox("id.outbox"),
+      body: writes,
+      isBodyOptional: true,
+    }),
     "DELETE /outbox/rejected/*": op("forgetRejected", "Forget a rejected write", writeCount, ofOutbox("id.outbox")),
     "DELETE /outbox/held": op("rejectHeld", "Reject the writes whose database the hub lacks", writeCount, ofOutbox()),
   },

@@ -135,7 +135,8 @@ export const parameters = {
     { ...string, pattern: "^\\d{1,10}-\\d{1,10}-[\\da-f]{8}$" },
     "The `next` of the previous page.",
   ),
-  "limit.outbox": query(upTo(1_000), "The length of a page of rejected writes; 100 by default."),
+  "limit.outbox": query(upTo(1_000), "The length of a page of writes; 100 by default."),
+  "state.outbox": query({ ...string, enum: ["pending", "rejected"] }, "Only the writes in this state."),
   "timeout.outbox": duration("Waits this long; 30 s by default, and at most 1 h."),
 
   token: inPath({ ...string, pattern: "^\\w[\\w.@-]{0,63}$", examples: ["shop"] }, "The token's name, not its secret."),

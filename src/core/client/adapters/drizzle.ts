@@ -1,12 +1,13 @@
 /** `quolite/drizzle`: Drizzle's libSQL driver, with a `Database` in place of the libSQL client. */
 
 import { construct } from "drizzle-orm/libsql/driver-core";
-import { isArrayBuffer, isBytes, isDate, protocolTexts } from "../../base/mod.ts";
-import type { SqlInput } from "../../sql/extensions/mod.ts";
+import { isBytes, protocolTexts } from "../../base/mod.ts";
 import {
   checkedMode,
   type Database,
+  type DrizzleInput,
   decodeValue,
+  drizzleInputOf,
   encodeExecution,
   executionOf,
   type HranaResult,
@@ -18,11 +19,10 @@ import {
 import { type AdapterOptions, type Connection, Pool } from "./connections.ts";
 
 type Behavior = TransactionMode | "exclusive";
-type Input = SqlInput | Date | ArrayBuffer;
 
 interface Statement {
   readonly sql: string;
-  readonly args: readonly Input[];
+  readonly args: readonly DrizzleInput[];
 }
 
 /** Returns a Drizzle database. `config` holds Drizzle's options, such as `schema`. */
@@ -58,10 +58,10 @@ export function drizzle(database: Database, { transactionMode, ...config }: Adap
 }
 
 const execute = async (connection: Connection, { sql, args }: Statement): Promise<object> =>
-  resultSetOf(await connection.run(encodeExecution(sql, args.map(inputOf), true)));
+  resultSetOf(await connection.run(encodeExecution(sql, args.map(drizzleInputOf), true)));
 
 const batch = async (connection: Connection, statements: readonly Statement[]): Promise<object[]> =>
-  (await connection.batch(statements.map(({ sql, args }) => [sql, ...args.map(inputOf)]))).map(resultSetOf);
+  (await connection.batch(statements.map(({ sql, args }) => [sql, ...args.map(drizzleInputOf)]))).map(resultSetOf);
 
 /** Runs a batch with foreign keys off, and then restores the connection's setting. */
 async function migrate(connection: Connection, statements: readonly Statement[]): Promise<object[]> {
@@ -70,12 +70,6 @@ async function migrate(connection: Connection, statements: readonly Statement[])
   await pragma(" = 0");
   const marked = statements.map(({ sql, args }) => ({ sql: protocolTexts.migrationMark + sql, args }));
   return batch(connection, marked).finally(() => pragma(` = ${before === undefined ? 1 : decodeValue(before)}`));
-}
-
-/** A date in Drizzle's `sql` tag has no column type to convert it, so store its milliseconds, as libSQL's client does. */
-function inputOf(value: Input): SqlInput {
-  if (isArrayBuffer(value)) return new Uint8Array(value);
-  return isDate(value) ? value.getTime() : value;
 }
 
 function resultSetOf(result: HranaResult): object {

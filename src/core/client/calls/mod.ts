@@ -22,7 +22,9 @@ export {
   type TransactionAttempt,
 } from "./transaction-modes.ts";
 export {
+  type DrizzleInput,
   decodeValue,
+  drizzleInputOf,
   type EncodedStatement,
   encodeExecution,
   encodeScript,

@@ -194,3 +194,11 @@ function integerOf(digits: string | bigint): number | bigint {
   const value = Number(digits);
   return Number.isSafeInteger(value) ? value : BigInt(digits);
 }
+
+export type DrizzleInput = SqlInput | Date | ArrayBuffer;
+
+/** A date in Drizzle's `sql` tag has no column type to convert it, so store its milliseconds, as libSQL's client does. */
+export function drizzleInputOf(value: DrizzleInput): SqlInput {
+  if (isArrayBuffer(value)) return new Uint8Array(value);
+  return isDate(value) ? value.getTime() : value;
+}

@@ -1,32 +1,81 @@
 /** Makes the calls of an outbox, and turns every failure into a reason that the device's operator can act on. */
 import { isBytes, type LogIndex } from "../../base/mod.ts";
 import type { CallBody, CallResult } from "../../peers/transport/mod.ts";
-import type { CallError, OutboxDelivery } from "../../peers/wire/mod.ts";
-import type { Compression } from "../../ports/mod.ts";
-import { decodeOutboxAnswer, type OutboxAnswer } from "../../sql/request/mod.ts";
-import { failureOfBody } from "../../sql/results/mod.ts";
+import type { CallError, NotedDelivery } from "../../peers/wire/mod.ts";
+import type { Clock, Compression } from "../../ports/mod.ts";
+import { decodeOutboxAnswer, joinBatch, joinNotedBatch, type OutboxAnswer } from "../../sql/request/mod.ts";
+import { failureOfBody, type WriteNote } from "../../sql/results/mod.ts";
 import type { HubRoute } from "../device/mod.ts";
+import type { PendingWrite } from "./pending-file.ts";
+import { clientKeyOf } from "./write-note.ts";
 
 /** It covers a write that uses up its time twice, in a group and alone. It starts anew while data is moving slowly. */
 const answerMsMax = 120_000;
 const compressedFromBytes = 512;
+/** A hub that has refused notes may be upgraded without the connection ending. */
+const plainMs = 60_000;
+const needsNotes =
+  "a resent write waits until all nodes of the hub run a release after 0.8.0, which knows whether an operator has retried it";
 
 export type Delivery =
   /** A copy that has the entry `index` shows the writes. */
   | { readonly type: "answered"; readonly answer: OutboxAnswer; readonly index: LogIndex | undefined }
   | { readonly type: "held" | "failed" | "unanswered"; readonly reason: string };
 
-export async function deliver(
-  { connection }: HubRoute,
-  compression: Compression,
-  delivery: Omit<OutboxDelivery, "isCompressed">,
-  batch: Uint8Array<ArrayBuffer>,
-): Promise<Delivery> {
-  const compressed = batch.length < compressedFromBytes ? null : await compression.compress(batch);
-  const isCompressed = compressed !== null && compressed.length < batch.length;
-  const options = { timeoutMs: answerMsMax, body: isCompressed ? compressed : batch };
-  return deliveryOf(await connection.call("outbox-send", { ...delivery, isCompressed }, options));
+type Head = Omit<NotedDelivery, "isCompressed">;
+
+export class HubCalls {
+  readonly #ports: { readonly clock: Clock; readonly compression: Compression };
+  /** For each route to a hub of 0.8.0, the monotonic time until which batches go without notes. */
+  readonly #plainUntilMs = new WeakMap<HubRoute, number>();
+
+  constructor(ports: { readonly clock: Clock; readonly compression: Compression }) {
+    this.#ports = ports;
+  }
+
+  async deliver(route: HubRoute, head: Head, writes: readonly PendingWrite[]): Promise<Delivery> {
+    const { clock } = this.#ports;
+    if (clock.monotonicMs() >= (this.#plainUntilMs.get(route) ?? Number.NEGATIVE_INFINITY)) {
+      const result = await this.#call(
+        route,
+        "outbox-deliver",
+        head,
+        joinNotedBatch(writes.map(noteOf), writes.map(bodyOf)),
+      );
+      if (result.type !== "failed" || !isUnknownCall(result.error)) return deliveryOf(result);
+      this.#plainUntilMs.set(route, clock.monotonicMs() + plainMs);
+    }
+    const keptAt = writes.findIndex(({ note }) => note.isKeptAtHub);
+    if (keptAt === 0) return { type: "unanswered", reason: needsNotes };
+    const plain = keptAt < 0 ? writes : writes.slice(0, keptAt);
+    return deliveryOf(await this.#call(route, "outbox-send", head, joinBatch(plain.map(bodyOf))));
+  }
+
+  async #call(
+    { connection }: HubRoute,
+    name: "outbox-deliver" | "outbox-send",
+    head: Head,
+    batch: Uint8Array<ArrayBuffer>,
+  ): Promise<CallResult<"outbox-send">> {
+    const compressed = batch.length < compressedFromBytes ? null : await this.#ports.compression.compress(batch);
+    const isCompressed = compressed !== null && compressed.length < batch.length;
+    const options = { timeoutMs: answerMsMax, body: isCompressed ? compressed : batch };
+    return connection.call(name, { ...head, isCompressed }, options);
+  }
 }
+
+const isUnknownCall = (error: CallError): boolean =>
+  error.type === "unsupported" || (error.type === "refused" && error.message.startsWith("a guest can't do this"));
+
+/** A damaged write keeps its position as an empty one, which runs nothing. */
+const bodyOf = ({ state, body }: PendingWrite): Uint8Array => (state === "damaged" ? new Uint8Array(0) : body);
+
+const noteOf = ({ id, note: { addedMs, key, origin } }: PendingWrite): WriteNote => ({
+  id,
+  addedMs: addedMs ?? null,
+  key: key === undefined ? null : clientKeyOf(key),
+  original: origin === undefined ? null : { file: origin.secret, position: origin.position, birthMs: origin.birthMs },
+});
 
 const failure = (reason: string): Delivery => ({ type: "failed", reason });
 

@@ -19,7 +19,7 @@ export interface LaneState {
   readonly pauseMs: number;
   /** A batch has at least one write. After a failure it has no more, because a thin link may never carry many, and repeating them costs traffic. */
   readonly batchBytesMax: number;
-  /** How often the first pending write has run out of time or memory. */
+  /** How often the first pending write has run out of time or memory in this process. */
   readonly suspectCount: number;
 }
 
@@ -42,7 +42,7 @@ export type BatchEnd = { readonly refusedBytes: number } & (
   | { readonly type: "held" | "failed"; readonly reason: string }
 );
 
-export const isLastTry = ({ suspectCount }: LaneState): boolean => suspectCount >= suspectTries.max - 1;
+export const isLastTry = (earlierTries: number): boolean => earlierTries >= suspectTries.max - 1;
 
 export function nextLaneState(before: LaneState, end: BatchEnd): LaneState {
   if (end.type === "held") return { ...waiting(before, `${end.reason}: ${heldAdvice}`, end), isHeld: true };

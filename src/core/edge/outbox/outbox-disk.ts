@@ -19,12 +19,12 @@ export function asNothingWritten(error: unknown): never {
 export class OutboxDisk {
   readonly files: AsyncFiles;
   readonly dir: string;
-  readonly #hasher: Hasher;
+  readonly hasher: Hasher;
 
   constructor(files: AsyncFiles, dir: string, hasher: Hasher) {
     this.files = files;
     this.dir = dir;
-    this.#hasher = hasher;
+    this.hasher = hasher;
   }
 
   pathOf(name: FileName): string {
@@ -32,7 +32,7 @@ export class OutboxDisk {
   }
 
   recordsOf({ secret }: Source): Records {
-    return new Records(this.#hasher, secret);
+    return new Records(this.hasher, secret);
   }
 
   /** No file stays open between operations, so their number is free of limits, and one that has been removed is noticed. */
@@ -48,9 +48,33 @@ export class OutboxDisk {
 
   /** Reads from an offset to the end of the file. */
   read(name: FileName, offset = 0): Promise<Uint8Array> {
-    return this.using(this.pathOf(name), "read", async (file) =>
+    return this.#read(this.pathOf(name), offset);
+  }
+
+  async readIfPresent(path: string): Promise<Uint8Array | null> {
+    return (await this.files.call("exists", path)) ? this.#read(path, 0) : null;
+  }
+
+  #read(path: string, offset: number): Promise<Uint8Array> {
+    return this.using(path, "read", async (file) =>
       file.readAt(Math.max(0, (await file.call("sizeBytes")) - offset), offset),
     );
+  }
+
+  /** Creates or replaces a file atomically. The change is durable after `syncDir`. Fails with `NothingWritten` if the disk is full. */
+  async replace(path: string, bytes: Uint8Array): Promise<void> {
+    const draft = `${this.dir}/draft`;
+    try {
+      await this.files.call("remove", draft);
+      await this.using(draft, "create", async (file) => {
+        await file.call("writeAt", bytes, 0);
+        await file.call("dataSync");
+      });
+    } catch (error) {
+      await this.files.call("remove", draft).catch(() => undefined);
+      throw new NothingWritten(error);
+    }
+    await this.files.call("rename", draft, path);
   }
 
   /** Sets `done` in the records at these offsets, which needs no free space. */

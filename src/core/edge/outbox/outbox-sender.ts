@@ -3,18 +3,21 @@ import type { Conditions } from "../../base/streams/mod.ts";
 import { SerialQueue } from "../../base/streams/mod.ts";
 import { type OutboxDelivery, type OutboxTarget, unknownIndex } from "../../peers/wire/mod.ts";
 import type { Clock, Compression } from "../../ports/mod.ts";
-import { formatOfPart, joinBatch, type OutboxAnswer, outboxLimits, type Rejection } from "../../sql/request/mod.ts";
+import { formatOfPart, type OutboxAnswer, outboxLimits } from "../../sql/request/mod.ts";
 import type { HubRoute } from "../device/mod.ts";
 import type { Source } from "./file-names.ts";
-import { deliver } from "./hub-calls.ts";
+import { HubCalls } from "./hub-calls.ts";
 import { type BatchEnd, flowingLane, isLastTry, type LaneState, nextLaneState } from "./lane-state.ts";
-import { damagedError, type OutboxStore } from "./outbox-store.ts";
-import type { Entry } from "./records.ts";
+import type { OutboxStore } from "./outbox-store.ts";
+import type { PendingFile, PendingWrite } from "./pending-file.ts";
+import type { RejectedWrite } from "./rejected-writes.ts";
 import type { StoreKeeper } from "./store-keeper.ts";
 
 const reopenMs = 10_000;
-const heldError =
-  "the hub no longer has this write's database, or the token is for another; if the write was sent before that, it may have been applied";
+/** Other lanes wait this long for a batch, so that they don't compete for a thin link, nor depend on a database that is busy. */
+const turnMs = 1_000;
+/** What a hub allows a guest. One of 0.8.0 refuses more than two, and those lanes retry. */
+const batchesMax = 8;
 
 /** The guest's connection, as an outbox needs it. */
 export interface OutboxLink {
@@ -26,6 +29,8 @@ export interface OutboxLink {
   isMisfit(): boolean;
   /** Returns the target with the name that its database has now. */
   locate(target: OutboxTarget): Promise<OutboxTarget>;
+  /** Gets each answer that settles writes of this file, before the store does. */
+  confirmed?(source: Source, answer: OutboxAnswer): Promise<void>;
 }
 
 export interface SenderOptions {
@@ -36,35 +41,41 @@ export interface SenderOptions {
   readonly ports: { readonly clock: Clock; readonly compression: Compression };
   readonly stopping: AbortSignal;
   log(text: string): void;
+  /** Gets an unexpected exception. */
+  failed(error: unknown): void;
 }
 
 interface Lane {
   state: LaneState;
   /** Monotonic time. */
   dueMs: number;
+  /** The monotonic time at which its batch in flight was begun, or null. */
+  sentMs: number | null;
+  /** Batches take turns with giving up held writes, so that none of those is on its way. */
+  readonly turns: SerialQueue;
 }
 
 interface Batch {
-  readonly source: Source;
+  readonly file: Pick<PendingFile, "source" | "birthMs" | "tries">;
   readonly after: number;
   readonly format: OutboxDelivery["format"];
-  readonly entries: readonly Entry[];
+  readonly writes: readonly PendingWrite[];
   /** True if it has all pending writes of its lane. */
   readonly isLast: boolean;
 }
 
-/** Sends one batch at a time, from each lane in turn, and retries for as long as it takes. `outbox-mark.ts` explains why that is safe. */
+/** Sends a batch from each lane in turn, and retries for as long as it takes. `outbox-mark.ts` explains why that is safe. */
 export class OutboxSender {
   readonly #options: SenderOptions;
   readonly #lanes = new Map<string, Lane>();
-  /** Batches take turns. Giving up held writes takes a turn too, so that none of them is on its way. */
-  readonly #turns = new SerialQueue();
+  readonly #calls: HubCalls;
   #storeProblem: string | null = null;
   /** The last index that the hub has named, which is valid only on its route. */
   #written: { readonly route: HubRoute; readonly index: LogIndex } | null = null;
 
   constructor(options: SenderOptions) {
     this.#options = options;
+    this.#calls = new HubCalls(options.ports);
   }
 
   /** Why some pending writes wait, or null. */
@@ -77,14 +88,15 @@ export class OutboxSender {
   }
 
   async run(): Promise<void> {
-    const { keeper, conditions, ports, stopping } = this.#options;
+    const { keeper, conditions, ports, stopping, failed } = this.#options;
     while (!stopping.aborted) {
       if (keeper.current === null) await this.#open();
-      const [name, lane] = this.#nextLane() ?? [];
-      const waitMs = lane === undefined ? reopenMs : lane.dueMs - ports.clock.monotonicMs();
-      if (name !== undefined && lane !== undefined && waitMs <= 0)
-        await this.#turns.run(() => this.#advance(name, lane));
-      else await conditions.until(() => stopping.aborted || this.#isDue(), waitMs);
+      const next = this.#next();
+      const nowMs = ports.clock.monotonicMs();
+      const wakeMs = Math.min(next?.atMs ?? Number.POSITIVE_INFINITY, nowMs + reopenMs);
+      const isSooner = (): boolean => (this.#next()?.atMs ?? wakeMs) < wakeMs;
+      if (next !== null && next.atMs <= nowMs) this.#begin(next.name, next.lane).catch(failed);
+      else await conditions.until(() => stopping.aborted || isSooner(), wakeMs - nowMs);
     }
   }
 
@@ -102,17 +114,18 @@ export class OutboxSender {
   }
 
   /** Turns the writes of all held lanes into rejected ones. Returns their number. */
-  rejectHeld(): Promise<number> {
+  async rejectHeld(): Promise<number> {
     const { keeper, link } = this.#options;
-    const isHeld = (lane: string): boolean => link.isMisfit() || this.#lanes.get(lane)?.state.isHeld === true;
-    return this.#turns.run(async () => {
-      const held = await keeper.run((store) =>
-        [...store.lanes].flatMap(([name, files]) => (isHeld(name) ? files : [])),
-      );
-      let count = 0;
-      for (const { source } of held) count += await keeper.run((store) => rejectAll(store, source));
-      return count;
-    });
+    let count = 0;
+    for (const name of await keeper.run((store) => [...store.lanes.keys()])) {
+      const lane = this.#laneCalled(name);
+      const isHeld = (): boolean => link.isMisfit() || lane.state.isHeld;
+      await lane.turns.run(async () => {
+        const files = isHeld() ? await keeper.run((store) => [...(store.lanes.get(name) ?? [])]) : [];
+        for (const { source } of files) count += await keeper.run((store) => rejectAll(store, source));
+      });
+    }
+    return count;
   }
 
   async #open(): Promise<void> {
@@ -121,22 +134,37 @@ export class OutboxSender {
     this.#storeProblem = problem;
   }
 
-  #isDue(): boolean {
-    const [, lane] = this.#nextLane() ?? [];
-    return lane !== undefined && lane.dueMs <= this.#options.ports.clock.monotonicMs();
+  #laneCalled(name: string): Lane {
+    return this.#lanes.getOrInsertComputed(name, () => ({
+      state: flowingLane,
+      dueMs: 0,
+      sentMs: null,
+      turns: new SerialQueue(),
+    }));
   }
 
-  /** Returns the lane with pending writes that is due first. */
-  #nextLane(): readonly [string, Lane] | null {
+  /** Returns the idle lane with pending writes that is due first, and when it may send. */
+  #next(): { readonly name: string; readonly lane: Lane; readonly atMs: number } | null {
     const pending = this.#options.keeper.current?.lanes;
     if (pending === undefined) return null;
-    for (const name of this.#lanes.keys()) if (!pending.has(name)) this.#lanes.delete(name);
-    let first: readonly [string, Lane] | null = null;
+    const turnEndsMs: number[] = [];
+    for (const [name, { sentMs }] of this.#lanes)
+      if (sentMs !== null) turnEndsMs.push(sentMs + turnMs);
+      else if (!pending.has(name)) this.#lanes.delete(name);
+    let first: { readonly name: string; readonly lane: Lane } | null = null;
     for (const name of pending.keys()) {
-      const lane = this.#lanes.getOrInsertComputed(name, () => ({ state: flowingLane, dueMs: 0 }));
-      if (first === null || lane.dueMs < first[1].dueMs) first = [name, lane];
+      const lane = this.#laneCalled(name);
+      if (lane.sentMs === null && (first === null || lane.dueMs < first.lane.dueMs)) first = { name, lane };
     }
-    return first;
+    if (first === null || turnEndsMs.length >= batchesMax) return null;
+    return { ...first, atMs: Math.max(first.lane.dueMs, ...turnEndsMs) };
+  }
+
+  async #begin(name: string, lane: Lane): Promise<void> {
+    lane.sentMs = this.#options.ports.clock.monotonicMs();
+    await lane.turns.run(() => this.#advance(name, lane));
+    lane.sentMs = null;
+    this.#options.conditions.check();
   }
 
   async #advance(name: string, lane: Lane): Promise<void> {
@@ -156,42 +184,49 @@ export class OutboxSender {
   }
 
   async #send(name: string, state: LaneState): Promise<BatchEnd> {
-    const { keeper, link, ports } = this.#options;
+    const { keeper, link } = this.#options;
     const route = link.route();
     if (route === null) return unsent(link.problem() ?? "this guest is not connected to its hub");
     const batch = await keeper.run((store) => readBatch(store, name, state.batchBytesMax));
     if (batch === null)
       return { type: "answered", hasAdvanced: true, settledBytes: 0, refusedBytes: 0, obstacle: null };
-    const { source, after, format, entries } = batch;
+    const { file, after, format, writes } = batch;
+    const { source, birthMs, tries } = file;
     const target = await link.locate(source.target);
-    // A damaged write keeps its position as an empty one, which runs nothing.
-    const body = joinBatch(entries.map((entry) => (entry.state === "damaged" ? new Uint8Array(0) : entry.body)));
-    const place = { fileSecret: source.secret, after, target, format, isLastTry: isLastTry(state) };
-    const delivery = await deliver(route, ports.compression, place, body);
-    const sentBytes = entries.at(-1)?.end ?? 0;
+    const head = { fileSecret: source.secret, birthMs, after, target, format, isLastTry: isLastTry(tries) };
+    const delivery = await this.#calls.deliver(route, head, writes);
+    const sentBytes = writes.at(-1)?.end ?? 0;
     if (delivery.type === "unanswered") return unsent(delivery.reason);
     if (delivery.type !== "answered") return { type: delivery.type, reason: delivery.reason, refusedBytes: sentBytes };
 
     const { answer, index } = delivery;
     const hasAdvanced = answer.through > after;
-    if (index !== undefined && index !== unknownIndex) this.#written = { route, index };
+    if (index !== undefined && index !== unknownIndex) this.#noteWritten(route, index);
     // Once nothing is pending, an application expects to see its writes. A backlog drains faster without that wait.
-    if (index !== undefined && batch.isLast && answer.through >= after + entries.length) await route.awaitCopy(index);
-    if (hasAdvanced) this.#report(batch, answer, await keeper.run((store) => settle(store, batch, answer)));
-    const settledBytes = entries.findLast(({ position }) => position < answer.through)?.end ?? 0;
+    if (index !== undefined && batch.isLast && answer.through >= after + writes.length) await route.awaitCopy(index);
+    if (hasAdvanced) await link.confirmed?.(source, answer);
+    const rejected = await keeper.run((store) => settle(store, batch, answer));
+    if (hasAdvanced) this.#report(batch, answer, rejected);
+    const settledBytes = writes.findLast(({ position }) => position < answer.through)?.end ?? 0;
     const refusedBytes = sentBytes - settledBytes;
     return { type: "answered", hasAdvanced, settledBytes, refusedBytes, obstacle: answer.obstacle };
   }
 
-  #report({ after }: Batch, { lostCount, knownFrom }: OutboxAnswer, rejections: readonly Rejection[]): void {
+  /** The answers for different lanes arrive in any order. */
+  #noteWritten(route: HubRoute, index: LogIndex): void {
+    if (route !== this.#options.link.route()) return;
+    if (this.#written?.route !== route || this.#written.index < index) this.#written = { route, index };
+  }
+
+  #report({ after }: Batch, { lostCount, knownFrom }: OutboxAnswer, rejected: readonly RejectedWrite[]): void {
     const { log } = this.#options;
-    const [first] = rejections;
+    const [first] = rejected;
     if (lostCount > 0) log(`the hub was restored, and may lack ${lostCount} writes that it had confirmed`);
     if (knownFrom > after)
       log(
         `a clone or an earlier state of this device has sent ${knownFrom - after} writes, and has any that were rejected`,
       );
-    if (first !== undefined) log(`${rejections.length} writes were rejected, the first with: ${first.error}`);
+    if (first !== undefined) log(`${rejected.length} writes were rejected, the first with: ${first.verdict.error}`);
   }
 }
 
@@ -200,12 +235,7 @@ const unsent = (reason: string): BatchEnd => ({ type: "failed", reason, refusedB
 /** Returns the number of writes that the file had pending. */
 async function rejectAll(store: OutboxStore, source: Source): Promise<number> {
   const file = store.fileOf(source);
-  if (file === null) return 0;
-  const rejections = Array.from({ length: file.pendingCount }, (_, nth) => ({
-    position: file.settledCount + nth,
-    error: heldError,
-  }));
-  return (await store.settle(file, file.count, rejections)).length;
+  return file === null ? 0 : store.rejectHeld(file);
 }
 
 /** Returns null if the lane has no pending writes. */
@@ -218,19 +248,22 @@ async function readBatch(store: OutboxStore, lane: string, bytesMax: number): Pr
     ({ position, end }) => position === after || (position < after + outboxLimits.batchWritesMax && end <= bytesMax),
   );
   const format = formatOf(fitting[0]);
-  const otherAt = fitting.findIndex((entry) => formatOf(entry) !== format);
-  const entries = otherAt < 0 ? fitting : fitting.slice(0, otherAt);
-  const isLast = files.length === 1 && entries.length === file.pendingCount;
-  return { source: file.source, after, format, entries, isLast };
+  const otherAt = fitting.findIndex((write) => formatOf(write) !== format);
+  const writes = otherAt < 0 ? fitting : fitting.slice(0, otherAt);
+  const isLast = files.length === 1 && writes.length === file.pendingCount;
+  return { file, after, format, writes, isLast };
 }
 
-const formatOf = (entry: Entry | undefined): Batch["format"] => formatOfPart(entry?.body[0]);
+const formatOf = (write: PendingWrite | undefined): Batch["format"] => formatOfPart(write?.body[0]);
 
-/** The mark decides. It may be beyond the batch, after a lost answer or if a clone is ahead. Returns the rejections that were kept. */
-async function settle(store: OutboxStore, batch: Batch, answer: OutboxAnswer): Promise<readonly Rejection[]> {
-  const file = store.fileOf(batch.source);
-  const damaged = batch.entries.flatMap(({ state, position }) =>
-    state === "damaged" ? { position, error: damagedError } : [],
-  );
-  return file === null ? [] : store.settle(file, answer.through, [...answer.rejections, ...damaged]);
+/** The mark decides. It may be beyond the batch, after a lost answer or if a clone is ahead. Returns the writes that were rejected. */
+async function settle(store: OutboxStore, batch: Batch, answer: OutboxAnswer): Promise<readonly RejectedWrite[]> {
+  const { through, rejections, obstacle, hubTimeMs } = answer;
+  if (hubTimeMs !== undefined) await store.hearHubTime(hubTimeMs);
+  const file = store.fileOf(batch.file.source);
+  if (file === null) return [];
+  const damaged = batch.writes.flatMap(({ state, position }) => (state === "damaged" ? position : []));
+  const rejected = through > batch.after ? await store.settle(file, through, rejections, damaged) : [];
+  if (obstacle?.isSuspect && file.pendingCount > 0) await file.countTry();
+  return rejected;
 }

@@ -9,31 +9,58 @@
  */
 import { takeOut } from "../../base/mod.ts";
 import type { OutboxCounts, OutboxTarget } from "../../peers/wire/mod.ts";
-import { type Entropy, randomHex } from "../../ports/mod.ts";
+import { type Clock, type Entropy, randomHex } from "../../ports/mod.ts";
 import type { Rejection } from "../../sql/request/mod.ts";
-import { laneOf, parseName, type Source, type WritePlace, writeIdOf } from "./file-names.ts";
+import { type Backlog, DiskReserve } from "./disk-reserve.ts";
+import { type FileName, laneOf, parseName, type SealName, type Source } from "./file-names.ts";
+import { HubTime } from "./hub-time.ts";
 import { asNothingWritten, NothingWritten, type OutboxDisk } from "./outbox-disk.ts";
-import { PendingFile } from "./pending-file.ts";
-import type { Content } from "./records.ts";
-import { type RejectedName, type RejectedWrite, RejectedWrites } from "./rejected-writes.ts";
+import { type NewWrite, PendingFile, type PendingWrite } from "./pending-file.ts";
+import { placeTextOf, type RejectedName, type RejectedWrite, RejectedWrites } from "./rejected-writes.ts";
+import { keyEntryBytes, WriteKeys } from "./write-keys.ts";
+import { originOf, type StoredWrite } from "./write-note.ts";
 
 /** A file gets no more writes beyond this size, because it is read as a whole and deleted as a whole. */
 const fileBytesMax = 1024 * 1024;
-/** What a file takes on the disk besides its content, at most. */
-const fileOverheadBytes = 4096;
-
-/** New writes leave this much of the disk free, because the outbox can't drain while it has no room for rejected writes. */
+/** A file gets no more writes at this age, so that a device that runs for years never appends to one whose mark has expired. */
+const fileAgeMsMax = 30 * 24 * 3_600_000;
+/** What a file and its seal take on the disk besides their content, at most. */
+const fileOverheadBytes = 8192;
+/** New writes leave this much of the disk to the guest's copy. */
 const freeBytesMin = 2 * 1024 * 1024;
 
-export const damagedError =
-  "this write was damaged on the device's disk; if it was sent before that, it may have been applied";
+const damage = {
+  error: "this write was damaged on the device's disk; if it was sent before that, it may have been applied",
+  code: "WRITE_DAMAGED",
+  isDamaged: true,
+} as const;
+const heldVerdict = {
+  error:
+    "the hub no longer has this write's database, or the token is for another; if the write was sent before that, it may have been applied",
+  code: "NO_SUCH_DATABASE",
+} as const;
 const lostBody = new TextEncoder().encode("[]");
+
+export interface StoreOptions {
+  readonly disk: OutboxDisk;
+  readonly ports: { readonly clock: Clock; readonly entropy: Entropy };
+  /** Whether reads see the writes, so that a settled file has to stay until the copy has their outcome. */
+  readonly keepsSettled?: boolean | undefined;
+  log(text: string): void;
+}
 
 /** Its calls must not overlap. After any error but `NothingWritten`, its state is unknown, and a new store must take its place. */
 export class OutboxStore {
+  readonly keys: Pick<WriteKeys, "heldCount" | "keyFor" | "find">;
+  readonly rejected: Pick<RejectedWrites, "files" | "find" | "writesIn">;
+  /** Grows whenever a write arrives, leaves or changes its state. */
+  revision = 0;
+  readonly #options: StoreOptions;
   readonly #disk: OutboxDisk;
-  readonly #entropy: Entropy;
   readonly #rejected: RejectedWrites;
+  readonly #keys: WriteKeys;
+  readonly #reserve: DiskReserve;
+  readonly #hubTime: HubTime;
   /** Oldest first. */
   #files: PendingFile[] = [];
   readonly #lanes = new Map<string, PendingFile[]>();
@@ -41,37 +68,57 @@ export class OutboxStore {
   readonly #own = new Map<string, PendingFile>();
   #lastNumber = 0;
 
-  constructor(disk: OutboxDisk, entropy: Entropy) {
+  constructor(options: StoreOptions) {
+    const { disk, ports } = options;
+    this.#options = options;
     this.#disk = disk;
-    this.#entropy = entropy;
     this.#rejected = new RejectedWrites(disk);
+    this.#keys = new WriteKeys(disk);
+    this.#reserve = new DiskReserve(disk, ports.entropy);
+    this.#hubTime = new HubTime(disk, ports.clock);
+    this.rejected = this.#rejected;
+    this.keys = this.#keys;
   }
 
   /** Reads the directory, and finishes interrupted moves. */
-  async open(log: (text: string) => void): Promise<void> {
+  async open(): Promise<void> {
     const { files, dir } = this.#disk;
     await files.call("makeDir", dir);
     // What a killed process has renamed or removed may not be durable yet.
     await this.#disk.syncDir();
     const names = (await files.call("list", dir)).toSorted().flatMap((text) => parseName(text) ?? []);
+    this.#lastNumber = names.at(-1)?.source.number ?? 0;
+    await this.#hubTime.load();
     const rejectedNames = names.filter((name) => name.type === "rejected");
-    const damagedCount = await this.#rejected.load(rejectedNames);
-    if (damagedCount > 0) log(`damage on the disk has destroyed ${damagedCount} rejected writes`);
+    await this.#rejected.load(rejectedNames, (writes) => this.#keys.hold(writes));
+    if (this.problem !== null) this.#options.log(this.problem);
+    await this.#loadPending(names);
+    await this.#tidy();
+  }
+
+  async #loadPending(names: readonly FileName[]): Promise<void> {
+    const seals = new Map(names.flatMap((name) => (name.type === "seal" ? [[name.source.secret, name] as const] : [])));
     const settled = new Map(this.#rejected.files.map(({ name }) => [name.source.secret, name.through]));
     for (const { type, source } of names) {
-      this.#lastNumber = Math.max(this.#lastNumber, source.number);
-      if (type === "rejected") continue;
-      const file = new PendingFile(this.#disk, source);
-      this.#files.push(file);
-      const repeated = await file.load();
-      const through = settled.get(source.secret) ?? 0;
-      // A killed process may have written its part of a move without syncing it.
-      if (repeated.length > 0 || through > 0) await file.sync();
-      await this.#rejected.forget(repeated);
-      if (through > 0) await file.settle(await file.read(({ position }) => position < through), "synced");
-      this.#enqueue(file);
+      if (type !== "pending") continue;
+      await this.#loadFile(source, seals.get(source.secret), settled.get(source.secret) ?? 0);
+      seals.delete(source.secret);
     }
-    await this.#removeFinished();
+    for (const seal of seals.values()) await this.#disk.remove(seal);
+  }
+
+  /** The writes before the position `through` are known to be settled. */
+  async #loadFile(source: Source, seal: SealName | undefined, through: number): Promise<void> {
+    const file = new PendingFile(this.#disk, source, seal?.birthMs ?? null);
+    this.#files.push(file);
+    const { pending, repeated, isDamaged } = await file.load();
+    if (isDamaged) this.#options.log(`the disk has damaged file ${source.number} of the outbox`);
+    // A killed process may have written its part of a move without syncing it.
+    if (repeated.length > 0 || through > 0) await file.sync();
+    await this.#rejected.forget(repeated);
+    if (through > 0) await file.settle(await file.read(({ position }) => position < through), "synced");
+    this.#keys.hold(pending.filter(({ position }) => position >= through));
+    this.#enqueue(file);
   }
 
   get counts(): OutboxCounts {
@@ -81,16 +128,39 @@ export class OutboxStore {
     };
   }
 
-  /** The room that the pending and the rejected writes take. */
+  /** The room that the pending and the rejected writes take, and the settled ones that wait for the copy. */
   get bytes(): number {
     const add = (sum: number, bytes: number): number => (bytes === 0 ? sum : sum + bytes + fileOverheadBytes);
-    const pendingBytes = this.#files.reduce((sum, file) => add(sum, file.pendingBytes), 0);
+    const bytesOf = (file: PendingFile): number => (this.#isUncopied(file) ? file.sizeBytes : file.pendingBytes);
+    const pendingBytes = this.#files.reduce((sum, file) => add(sum, bytesOf(file)), 0);
     return this.#rejected.files.reduce((sum, file) => add(sum, file.sizeBytes), pendingBytes);
+  }
+
+  /** Reports damage that no rejected write can stand for. */
+  get problem(): string | null {
+    if (!this.#rejected.files.some(({ isDamaged }) => isDamaged)) return null;
+    return "damage on the disk has destroyed rejected writes: look for them at the hub, and then forget all rejected writes here";
   }
 
   /** The files with pending writes, oldest first, by lane. */
   get lanes(): ReadonlyMap<string, readonly PendingFile[]> {
     return this.#lanes;
+  }
+
+  /** The files with writes whose outcome the copy may lack, oldest first. There are none without `keepsSettled`. */
+  get uncopied(): readonly PendingFile[] {
+    return this.#files.filter((file) => this.#isUncopied(file));
+  }
+
+  #isUncopied({ copiedCount, count }: PendingFile): boolean {
+    return this.#options.keepsSettled === true && copiedCount < count;
+  }
+
+  /** Notes that the copy has the outcome of this many writes of a file. */
+  copied(secret: string, count: number): Promise<void> {
+    const file = this.fileOf({ secret });
+    if (file !== null) file.copiedCount = Math.max(file.copiedCount, count);
+    return this.#tidy();
   }
 
   /** Takes the newest file of its lane. */
@@ -110,108 +180,184 @@ export class OutboxStore {
   }
 
   /** Durably adds the first of these writes, and as many more as fit into its file. Returns their IDs. */
-  async add(target: OutboxTarget, writes: readonly Content[]): Promise<readonly string[]> {
-    const { freeBytes } = await this.#disk.files.call("space", this.#disk.dir).catch(asNothingWritten);
-    if (freeBytes < freeBytesMin) throw new NothingWritten("the disk is full");
+  async add(target: OutboxTarget, writes: readonly NewWrite[]): Promise<readonly string[]> {
+    if (await this.#isDiskFull().catch(asNothingWritten)) throw new NothingWritten("the disk is full");
     const file = this.#fileFor(target);
-    let roomBytes = fileBytesMax - file.sizeBytes;
-    const fitting: Content[] = [];
+    const fitting: NewWrite[] = [];
+    let addedBytes = 0;
     for (const write of writes) {
-      if (roomBytes <= 0) break;
+      if (file.sizeBytes + addedBytes >= fileBytesMax) break;
       fitting.push(write);
-      roomBytes -= write.note.length + write.body.length;
+      addedBytes += JSON.stringify(write.note).length + write.body.length;
     }
-    const first = file.count;
-    await file.append(fitting).catch(async (error) => {
+    try {
+      await this.#reserve.fit(this.#backlog({ count: fitting.length, bytes: addedBytes })).catch(asNothingWritten);
+      const added = await file.append(fitting);
+      this.#keys.hold(added);
+      this.#enqueue(file);
+      this.revision++;
+      return added.map(({ id }) => id);
+    } catch (error) {
       this.#own.delete(laneOf(target));
       // An empty file that stays is removed by the next start.
-      if (error instanceof NothingWritten) await this.#removeFinished().catch(() => undefined);
+      if (error instanceof NothingWritten) await this.#tidy().catch(() => undefined);
       throw error;
-    });
-    this.#enqueue(file);
-    return fitting.map((_, nth) => writeIdOf(file.source, first + nth));
+    }
+  }
+
+  async #isDiskFull(): Promise<boolean> {
+    return (await this.#disk.files.call("space", this.#disk.dir)).freeBytes < freeBytesMin;
+  }
+
+  #backlog({ count, bytes }: Backlog = { count: 0, bytes: 0 }): Backlog {
+    return {
+      count: this.#files.reduce((sum, file) => sum + file.pendingCount, count),
+      bytes: this.#files.reduce((sum, file) => sum + file.pendingBytes, bytes),
+    };
   }
 
   #fileFor(target: OutboxTarget): PendingFile {
+    const birthMs = this.#hubTime.nowMs;
     const own = this.#own.get(laneOf(target));
-    if (own !== undefined && own.sizeBytes < fileBytesMax) return own;
-    const source = { number: ++this.#lastNumber, secret: randomHex(this.#entropy, 16), target };
-    const file = new PendingFile(this.#disk, source);
+    const isOld = birthMs !== null && birthMs - (own?.birthMs ?? birthMs) > fileAgeMsMax;
+    if (own !== undefined && own.sizeBytes < fileBytesMax && !isOld) return own;
+    const source = { number: ++this.#lastNumber, secret: randomHex(this.#options.ports.entropy, 16), target };
+    const file = new PendingFile(this.#disk, source, birthMs);
     this.#files.push(file);
     this.#own.set(laneOf(target), file);
     return file;
   }
 
   /** Returns null once all of its writes are settled and it is gone. */
-  fileOf({ secret }: Source): PendingFile | null {
+  fileOf({ secret }: Pick<Source, "secret">): PendingFile | null {
     return this.#files.find(({ source }) => source.secret === secret) ?? null;
   }
 
-  /** Ends the pending writes before the position `through`. Keeps the rejected ones among them, and those that are damaged. */
-  async settle(file: PendingFile, through: number, rejections: readonly Rejection[]): Promise<readonly Rejection[]> {
-    const errors = new Map(rejections.map(({ position, error }) => [position, error]));
-    const entries = await file.read(({ position }) => position < through);
-    const writes = entries.flatMap(({ position, state, body }) => {
-      if (state === "damaged")
-        return { position, error: damagedError, isDamaged: true, body: body.length === 0 ? lostBody : body };
-      const error = errors.get(position);
-      return error === undefined ? [] : { position, error, body };
+  /** A failure only leaves the births of new files less exact. */
+  hearHubTime(hubMs: number): Promise<void> {
+    return this.#hubTime.hear(hubMs).catch(() => undefined);
+  }
+
+  /**
+   * Ends the pending writes before the position `through`, as the hub has answered. Keeps and returns the rejected ones among them, and
+   * those that are damaged. The writes at the positions `unsent` were replaced by empty ones, because they were found damaged.
+   */
+  async settle(
+    file: PendingFile,
+    through: number,
+    rejections: readonly Rejection[],
+    unsent: readonly number[] = [],
+  ): Promise<readonly RejectedWrite[]> {
+    const byPosition = new Map(rejections.map((rejection) => [rejection.position, rejection]));
+    const damaged = new Set(unsent);
+    return this.#settle(file, through, (write) => {
+      if (damaged.has(write.position)) return { ...write, verdict: damage };
+      const rejection = byPosition.get(write.position);
+      if (rejection === undefined) return null;
+      const { error, code } = rejection;
+      const note = code === undefined ? write.note : { ...write.note, isKeptAtHub: true };
+      return { ...write, note, verdict: { error, code } };
     });
-    if (writes.length > 0) await this.#rejected.keep(file.source, file.settledCount + entries.length, writes);
-    // The hub would report a rejection again, even after it has been sent again or forgotten.
-    await file.settle(entries, writes.length > 0 ? "synced" : "unsynced");
-    if (file.pendingCount === 0) this.#dequeue(file);
-    await this.#removeFinished();
-    return writes;
   }
 
-  rejectedFrom(place: WritePlace): AsyncIterable<readonly RejectedWrite[]> {
-    return this.#rejected.from(place);
+  /** Rejects the pending writes of a file without asking the hub, and returns their number. */
+  async rejectHeld(file: PendingFile): Promise<number> {
+    // The hub would take a gap in the file's positions for writes that it has lost.
+    const lane = laneOf(file.source.target);
+    if (this.#own.get(lane) === file) this.#own.delete(lane);
+    return (await this.#settle(file, file.count, (write) => ({ ...write, verdict: heldVerdict }))).length;
   }
 
-  /** The files that have rejected writes now, oldest first. */
-  get rejectedFiles(): readonly RejectedName[] {
-    return this.#rejected.files.map(({ name }) => name);
-  }
-
-  rejectedIn(name: RejectedName): Promise<readonly RejectedWrite[]> {
-    return this.#rejected.writesIn(name);
-  }
-
-  /** Makes rejected writes pending again, under new IDs, which it returns. */
-  async resend(target: OutboxTarget, writes: readonly RejectedWrite[]): Promise<readonly string[]> {
-    const ids: string[] = [];
-    while (ids.length < writes.length) {
-      const left = writes.slice(ids.length).map(({ id, body }) => ({ note: id, body }));
-      const added = await this.add(target, left);
-      await this.#rejected.forget(left.slice(0, added.length).map(({ note }) => note));
-      for (const id of added) ids.push(id);
+  async #settle(
+    file: PendingFile,
+    through: number,
+    rejectionOf: (write: PendingWrite) => RejectedWrite | null,
+  ): Promise<readonly RejectedWrite[]> {
+    const writes = await file.read(({ position }) => position < through);
+    const applied: StoredWrite[] = [];
+    const rejected: RejectedWrite[] = [];
+    for (const write of writes) {
+      const rejection = write.state === "damaged" ? asDamaged(write) : rejectionOf(write);
+      if (rejection === null) applied.push(write);
+      else rejected.push({ ...rejection, note: { ...rejection.note, origin: originOf(write, file.birthMs) } });
     }
-    return ids;
+    await this.#remember(applied);
+    if (rejected.length > 0) {
+      const bytes = rejected.reduce((sum, { body, verdict }) => sum + body.length + verdict.error.length, 0);
+      await this.#reserve.spend(bytes, () =>
+        this.#rejected.keep(file.source, file.settledCount + writes.length, rejected),
+      );
+    }
+    // The hub would report a rejection again, even after it has been sent again or forgotten.
+    await file.settle(writes, rejected.length > 0 ? "synced" : "unsynced");
+    this.#keys.release(applied);
+    this.#keys.releaseIds(new Set(writes.flatMap(({ state, id }) => (state === "damaged" ? id : []))));
+    if (file.pendingCount === 0) this.#dequeue(file);
+    this.revision++;
+    await this.#tidy();
+    return rejected;
   }
 
-  /** Forgets a rejected write. Returns 0 if there is none with this ID, and otherwise 1. */
-  forget(id: string): Promise<number> {
-    return this.#rejected.forget([id]);
+  #remember(writes: readonly StoredWrite[]): Promise<void> {
+    return this.#reserve.spend(writes.length * keyEntryBytes, () => this.#keys.remember(writes));
+  }
+
+  /** Makes rejected writes pending again, with the bodies that they have here. */
+  async resend(target: OutboxTarget, writes: readonly RejectedWrite[]): Promise<void> {
+    for (let left = writes; left.length > 0;) {
+      const moved = left.map((write) => ({
+        note: { ...write.note, origin: originOf(write, null), repeats: placeTextOf(write) },
+        body: write.body,
+      }));
+      const { length } = await this.add(target, moved);
+      await this.#rejected.forget(left.slice(0, length).map(placeTextOf));
+      left = left.slice(length);
+    }
+  }
+
+  /** Forgets rejected writes, and frees their keys. */
+  async forget(writes: readonly RejectedWrite[]): Promise<void> {
+    await this.#rejected.forget(writes.map(placeTextOf));
+    this.#keys.release(writes);
+    this.revision++;
+  }
+
+  /** Forgets rejected writes that the hub has settled since. Their keys stay taken. */
+  async dismiss(writes: readonly RejectedWrite[]): Promise<void> {
+    await this.#remember(writes);
+    await this.forget(writes);
   }
 
   /** Forgets the rejected writes of these files. Returns how many there were. */
-  forgetFiles(names: readonly RejectedName[]): Promise<number> {
-    return this.#rejected.forgetFiles(names);
+  async forgetFiles(names: readonly RejectedName[]): Promise<number> {
+    const count = await this.#rejected.forgetFiles(names, (writes) => this.#keys.release(writes));
+    this.revision++;
+    return count;
   }
 
-  /** Ends all appending, so that an outbox without writes leaves no file. */
+  /** Ends all appending, so that an outbox without writes takes no room for them. */
   close(): Promise<void> {
     this.#own.clear();
-    return this.#removeFinished();
+    return this.#tidy();
   }
 
-  async #removeFinished(): Promise<void> {
+  /** Removes the files that are no longer needed, and gives their room to the reserve first. */
+  async #tidy(): Promise<void> {
     const own = new Set(this.#own.values());
-    const isFinished = (file: PendingFile): boolean => file.pendingCount === 0 && !own.has(file);
-    const finished = this.#files.filter(isFinished);
-    if (finished.length === 0) return;
-    this.#files = this.#files.filter((file) => !isFinished(file));
+    const settled = this.#files.filter((file) => file.pendingCount === 0 && !own.has(file));
+    // A copy that lacks room would never catch up while these files wait for it.
+    const mayKeep = settled.some((file) => this.#isUncopied(file)) && !(await this.#isDiskFull());
+    const finished = new Set(settled.filter((file) => !(mayKeep && this.#isUncopied(file))));
+    this.#files = this.#files.filter((file) => !finished.has(file));
     for (const file of finished) await file.remove();
+    const backlog = this.#backlog();
+    const isIdle = backlog.count === 0 && own.size === 0;
+    await (isIdle ? this.#reserve.remove() : this.#reserve.fit(backlog)).catch(() => undefined);
   }
 }
+
+const asDamaged = (write: PendingWrite): RejectedWrite => ({
+  ...write,
+  body: write.body.length === 0 ? lostBody : write.body,
+  verdict: damage,
+});

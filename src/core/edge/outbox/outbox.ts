@@ -1,85 +1,98 @@
-import { friendlySize, type Hasher, logPhrase, messageOf, type Outcome, withoutQuotedValues } from "../../base/mod.ts";
+import { friendlySize, type Hasher, logPhrase, messageOf, withoutQuotedValues } from "../../base/mod.ts";
 import { Conditions } from "../../base/streams/mod.ts";
-import type { OutboxTarget } from "../../peers/wire/mod.ts";
-import type { AsyncFiles, Logger, RuntimePorts } from "../../ports/mod.ts";
-import type { OutboxCall, OutboxReply, OutboxStatus, RejectedRow } from "../../service/mod.ts";
-import { refusal, type TextReply, textReply, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
+import { type AsyncFiles, delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
+import type { OutboxCall, OutboxReply, OutboxStatus, WriteBody } from "../../service/mod.ts";
+import {
+  keyLengthMax,
+  refusal,
+  type TextReply,
+  textReply,
+  unavailable,
+  unknownOutcome,
+} from "../../sql/results/mod.ts";
+import { Arrivals, type ArrivalsOptions, outboxIsFull } from "./arrivals.ts";
 import { reportCounts } from "./count-reporter.ts";
-import { placeOf, type WritePlace } from "./file-names.ts";
+import { type FateSource, FateWatcher } from "./fate-watcher.ts";
+import { placeOf } from "./file-names.ts";
 import { NothingWritten, OutboxDisk } from "./outbox-disk.ts";
 import { type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
 import type { OutboxStore } from "./outbox-store.ts";
-import type { RejectedWrite } from "./rejected-writes.ts";
 import { StoreKeeper } from "./store-keeper.ts";
 import { checkWrite } from "./write-check.ts";
+import { clientKeyOf } from "./write-note.ts";
+import { type PageRequest, pageOf } from "./write-pages.ts";
 
 const outboxBytesMax = 256 * 1024 * 1024;
 const pageLength = { usual: 100, max: 1_000 } as const;
-/** A page of rejected writes ends once its bodies have this size. */
-const pageBytesMax = 4 * 1024 * 1024;
 const flushMsMax = 3_600_000;
+/** A watcher gets a page at most every `intervalMs`, which leaves the disk to the writes, and hears from the outbox after `quietMsMax`. */
+const watching = { intervalMs: 100, pollMs: 1_000, quietMsMax: 15_000, countMax: 64 } as const;
 /** So many files of rejected writes are removed with one sync. */
 const forgottenFilesMax = 100;
 /** A stop waits no longer for a disk that hangs. The writes that it leaves were not confirmed. */
 const closeMsMax = 10_000;
-const firstPlace: WritePlace = { number: 0, position: 0 };
 
-export interface OutboxOptions {
+export interface OutboxOptions extends Pick<ArrivalsOptions, "targetOf"> {
   readonly dir: string;
   /** Its calls must not block the main thread. */
   readonly files: AsyncFiles;
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "compression">;
   readonly hasher: Hasher;
   readonly link: OutboxLink;
+  readonly copy: FateSource;
   readonly log: Logger;
   /** Ends the sending. Writes can be added until `close`. */
   readonly stopping: AbortSignal;
   /** Overrides the limit of 256 MiB, for tests. */
   readonly bytesMax?: number;
-  /** Returns the database that a client means by this name, or by none. */
-  targetOf(database: string | undefined): Promise<Outcome<OutboxTarget, TextReply>>;
+  /** See `StoreOptions`. */
+  readonly keepsSettled?: boolean;
+  /** Called after each operation on the store. */
+  changed?(): void;
   /** Gets an unexpected exception. */
   failed(error: unknown): void;
 }
 
-/** A write that waits for its sync. */
-interface Arrival {
-  readonly database: string | undefined;
-  readonly body: Uint8Array;
-  resolve(reply: OutboxReply): void;
-}
+type CallOf<Type> = Extract<OutboxCall, { type: Type }>;
 
 const noSuchWrite = refusal("NO_SUCH_WRITE", "the outbox has no rejected write with this ID");
 const damagedWrite = refusal(
   "INVALID_REQUEST",
-  "this write is damaged, so its values may be wrong: check its body, add it anew, and forget this one",
+  "this write is damaged, so its values may be wrong: check its body, and resend it with the right statements",
 );
-
-const decoder = new TextDecoder();
 
 /** Stores a guest's writes on its own disk, and has the hub run each of them once and in order. */
 export class Outbox {
+  readonly keeper: StoreKeeper;
   readonly #options: OutboxOptions;
+  readonly #bytesMax: number;
   readonly #conditions: Conditions;
-  readonly #keeper: StoreKeeper;
   readonly #sender: OutboxSender;
-  /** The writes that arrive during one sync share the next. */
-  #arrivals: Arrival[] = [];
+  readonly #arrivals: Arrivals;
+  readonly #fates: FateWatcher;
+  #watcherCount = 0;
 
   /** Begins to send what earlier processes have left. */
   constructor(options: OutboxOptions) {
-    const { dir, files, ports, hasher, link, stopping, failed } = options;
+    const { dir, files, ports, hasher, link, copy, stopping, keepsSettled, targetOf, failed } = options;
     const log = (text: string): void => options.log.log("outbox", logPhrase(withoutQuotedValues(text)));
     const conditions = new Conditions(ports.timers);
-    const disk = new OutboxDisk(files, dir, hasher);
-    const keeper = new StoreKeeper({ disk, entropy: ports.entropy, log, changed: conditions.check });
-    const parts: SenderOptions = { keeper, link, conditions, ports, stopping, log };
+    const changed = (): void => {
+      conditions.check();
+      options.changed?.();
+    };
+    const keeper = new StoreKeeper({ disk: new OutboxDisk(files, dir, hasher), ports, keepsSettled, log, changed });
+    const parts: SenderOptions = { keeper, link, conditions, ports, stopping, log, failed };
+    this.keeper = keeper;
     this.#options = options;
+    this.#bytesMax = options.bytesMax ?? outboxBytesMax;
     this.#conditions = conditions;
-    this.#keeper = keeper;
     this.#sender = new OutboxSender(parts);
+    this.#arrivals = new Arrivals({ keeper, clock: ports.clock, bytesMax: this.#bytesMax, targetOf });
+    this.#fates = new FateWatcher({ ...parts, copy });
     stopping.addEventListener("abort", conditions.check);
     this.#sender.run().catch(failed);
+    this.#fates.run(ports.timers).catch(failed);
     reportCounts(parts, ports.timers).catch(failed);
   }
 
@@ -96,108 +109,122 @@ export class Outbox {
   async close(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const cancelTimer = this.#options.ports.timers.after(closeMsMax, resolve);
-    await Promise.race([this.#keeper.close(), promise]);
+    await Promise.race([this.keeper.close(), promise]);
     cancelTimer();
   }
 
   async #serve(call: OutboxCall): Promise<OutboxReply> {
     switch (call.type) {
       case "add":
-        return checkWrite(call.format, call.body) ?? this.#add(call.database, call.body);
+        return checkKey(call.key) ?? checkWrite(call.format, call.body) ?? this.#arrivals.add(call);
       case "status":
-        return this.#status(call.after, call.limit);
+        return this.#status(call);
+      case "list":
+        return this.#list(call);
       case "flush":
         return this.#flush(call.timeoutMs);
       case "forget":
-        return this.#forget(call.id);
+        return call.id === null ? this.#forgetAll() : this.#forget(call.id);
       case "resend":
-        return this.#resend(call.id);
+        return call.id === null ? this.#resendAll() : this.#resend(call.id, null);
+      case "replace":
+        return checkWrite(call.format, call.body) ?? this.#resend(call.id, call);
       case "reject-held":
         return countReply(await this.#sender.rejectHeld());
     }
   }
 
-  /** Works on all rejected writes in many operations, so that new writes don't have to wait for its end. So does `#resend`. */
-  async #forget(id: string | null): Promise<OutboxReply> {
-    const keeper = this.#keeper;
-    if (id !== null) return (await keeper.run((store) => store.forget(id))) === 0 ? noSuchWrite : countReply(1);
-    const names = await keeper.run((store) => store.rejectedFiles);
+  #forget(id: string): Promise<OutboxReply> {
+    return this.keeper.run(async (store) => {
+      const write = await store.rejected.find(id);
+      if (write === null) return noSuchWrite;
+      await store.forget([write]);
+      return countReply(1);
+    });
+  }
+
+  /** Takes many operations, so that new writes don't have to wait for its end. So does `#resendAll`. */
+  async #forgetAll(): Promise<OutboxReply> {
+    const names = await this.keeper.run(rejectedNames);
     let count = 0;
     for (let from = 0; from < names.length; from += forgottenFilesMax)
-      count += await keeper.run((store) => store.forgetFiles(names.slice(from, from + forgottenFilesMax)));
+      count += await this.keeper.run((store) => store.forgetFiles(names.slice(from, from + forgottenFilesMax)));
     return countReply(count);
   }
 
   /** Each write stays with its database, so that no tenant gets the writes of the device's former one. */
-  async #resend(id: string | null): Promise<OutboxReply> {
-    const keeper = this.#keeper;
-    if (id !== null) return keeper.run((store) => resendOne(store, id));
+  #resend(id: string, replacement: WriteBody | null): Promise<OutboxReply> {
+    return this.keeper.run(async (store) => {
+      const write = await store.rejected.find(id);
+      if (write === null) return noSuchWrite;
+      if (replacement === null && write.verdict.isDamaged) return damagedWrite;
+      const { body } = replacement ?? write;
+      const addedBytes = body.length - write.body.length;
+      if (addedBytes > 0 && store.bytes + addedBytes > this.#bytesMax)
+        return outboxIsFull(`${friendlySize(this.#bytesMax)} of writes`);
+      await store.resend(write.source.target, [{ ...write, body }]);
+      return countReply(1);
+    });
+  }
+
+  async #resendAll(): Promise<OutboxReply> {
     let count = 0;
-    for (const name of await keeper.run((store) => store.rejectedFiles)) {
-      const ids = await keeper.run(async (store) => {
-        const sound = (await store.rejectedIn(name)).filter(({ isDamaged }) => !isDamaged);
-        return store.resend(name.source.target, sound);
+    for (const name of await this.keeper.run(rejectedNames))
+      count += await this.keeper.run(async (store) => {
+        const sound = (await store.rejected.writesIn(name)).filter(({ verdict }) => !verdict.isDamaged);
+        await store.resend(name.source.target, sound);
+        return sound.length;
       });
-      count += ids.length;
-    }
     return countReply(count);
   }
 
-  #add(database: string | undefined, body: Uint8Array): Promise<OutboxReply> {
-    return new Promise((resolve) => {
-      const arrivals = this.#arrivals;
-      if (arrivals.push({ database, body, resolve }) > 1) return;
-      const storeAll = (store: OutboxStore): Promise<void> => {
-        this.#arrivals = [];
-        return this.#store(store, arrivals);
-      };
-      this.#keeper.run(storeAll).catch((error) => {
-        if (this.#arrivals === arrivals) this.#arrivals = [];
-        for (const arrival of arrivals) arrival.resolve(replyToError(error));
-      });
+  get #problem(): string | null {
+    return this.#sender.problem ?? this.keeper.current?.problem ?? null;
+  }
+
+  #summary({ counts, bytes }: OutboxStore): Omit<OutboxStatus, "rejected" | "next"> {
+    return { pending: counts.pending, bytes, problem: this.#problem, rejected_count: counts.rejected };
+  }
+
+  async #status(call: Omit<CallOf<"status">, "type">): Promise<OutboxReply> {
+    const request = pageRequestOf({ ...call, state: "rejected" });
+    if ("type" in request) return request;
+    return this.keeper.run(async (store) => {
+      const { writes, next } = await pageOf(store, request);
+      return { type: "done", value: { ...this.#summary(store), rejected: writes, next } };
     });
   }
 
-  async #store(store: OutboxStore, arrivals: readonly Arrival[]): Promise<void> {
-    const { bytesMax = outboxBytesMax } = this.#options;
-    const full = unavailable(
-      `the outbox is full, with ${friendlySize(bytesMax)} of writes: wait until the hub has run some, or forget the rejected ones`,
-    );
-    for (const [database, writes] of Map.groupBy(arrivals, (arrival) => arrival.database)) {
-      const target = await this.#options.targetOf(database);
-      let left = writes;
-      while (target.ok && left.length > 0) {
-        const fitting = within(left, bytesMax - store.bytes);
-        if (fitting.length === 0) break;
-        const ids = await store.add(
-          target.value,
-          fitting.map(({ body }) => ({ note: "", body })),
-        );
-        for (const [nth, id] of ids.entries()) left[nth]?.resolve({ type: "done", value: { id } });
-        left = left.slice(ids.length);
-      }
-      for (const { resolve } of left) resolve(target.ok ? full : target.error);
+  async #list(call: CallOf<"list">): Promise<OutboxReply> {
+    const request = pageRequestOf(call);
+    if ("type" in request) return request;
+    if (call.unlike !== undefined) {
+      if (this.#watcherCount >= watching.countMax)
+        return refusal("CONFLICT", `the outbox already has ${watching.countMax} watchers: end one of them first`);
+      await this.#untilUnlike(call.unlike);
+      if (this.#options.stopping.aborted) return { type: "not-open" };
     }
+    return this.keeper.run(async (store) => {
+      const version = this.#version;
+      return { type: "done", value: { ...this.#summary(store), ...(await pageOf(store, request)), version } };
+    });
   }
 
-  async #status(after: string | null, limit: number = pageLength.usual): Promise<OutboxReply> {
-    if (!Number.isInteger(limit) || limit < 1 || limit > pageLength.max)
-      return refusal("INVALID_REQUEST", `limit must be a number from 1 to ${pageLength.max}`);
-    const place = after === null ? null : placeOf(after);
-    if (after !== null && place === null) return refusal("INVALID_REQUEST", "expected the ID of a write in after");
-    const from = place === null ? firstPlace : { ...place, position: place.position + 1 };
-    return this.#keeper.run(async (store): Promise<OutboxReply> => {
-      const { writes, hasMore } = await pageOf(store.rejectedFrom(from), limit);
-      const status: OutboxStatus = {
-        pending: store.counts.pending,
-        bytes: store.bytes,
-        problem: this.#sender.problem,
-        rejected_count: store.counts.rejected,
-        rejected: writes.map(rowOf),
-        next: hasMore ? (writes.at(-1)?.id ?? null) : null,
-      };
-      return { type: "done", value: status };
-    });
+  /** Differs whenever a page may. */
+  get #version(): string {
+    const store = this.keeper.current;
+    return JSON.stringify([store?.revision, store?.counts, this.#problem]);
+  }
+
+  async #untilUnlike(version: string): Promise<void> {
+    const { stopping, ports } = this.#options;
+    const isOver = (): boolean => stopping.aborted || this.#version !== version;
+    this.#watcherCount++;
+    await delay(ports.timers, watching.intervalMs, stopping);
+    // The link doesn't announce each of its problems.
+    for (let waitedMs = 0; waitedMs < watching.quietMsMax && !isOver(); waitedMs += watching.pollMs)
+      await this.#conditions.until(isOver, watching.pollMs);
+    this.#watcherCount--;
   }
 
   /** Waits for the writes that were added before this call. */
@@ -205,7 +232,7 @@ export class Outbox {
     if (!(timeoutMs >= 0 && timeoutMs <= flushMsMax))
       return refusal("INVALID_REQUEST", "the timeout must be from 0 to 1 hour");
     const { stopping, ports } = this.#options;
-    const keeper = this.#keeper;
+    const { keeper } = this;
     const endMs = ports.clock.monotonicMs() + timeoutMs;
     const ends = await keeper.run((store) =>
       [...store.lanes.values()].flatMap((files) => files.slice(-1).map(({ source, count }) => ({ source, count }))),
@@ -223,50 +250,32 @@ export class Outbox {
     }
     if (!(await this.#sender.isCopied(Math.max(0, endMs - ports.clock.monotonicMs()))))
       return unavailable("the hub has run the writes, but this guest's copy doesn't show them yet");
-    return this.#status(null);
+    await this.#fates.look();
+    return this.#status({ after: null });
   }
 }
 
-async function resendOne(store: OutboxStore, id: string): Promise<OutboxReply> {
-  const place = placeOf(id);
-  const [write] = place === null ? [] : (await pageOf(store.rejectedFrom(place), 1)).writes;
-  if (write?.id !== id) return noSuchWrite;
-  if (write.isDamaged) return damagedWrite;
-  await store.resend(write.source.target, [write]);
-  return countReply(1);
+const rejectedNames = (store: OutboxStore) => store.rejected.files.map(({ name }) => name);
+
+function checkKey(text: string | undefined): TextReply | null {
+  const length = text === undefined ? 0 : clientKeyOf({ text }).length;
+  if (length <= keyLengthMax) return null;
+  return refusal("INVALID_REQUEST", `expected an idempotency key of 1 to ${keyLengthMax} characters, found ${length}`);
 }
 
-/** Returns the first arrivals, as far as they fit. */
-function within(arrivals: readonly Arrival[], roomBytes: number): readonly Arrival[] {
-  let leftBytes = roomBytes;
-  for (const [nth, { body }] of arrivals.entries()) {
-    leftBytes -= body.length;
-    if (leftBytes < 0) return arrivals.slice(0, nth);
-  }
-  return arrivals;
+function pageRequestOf({
+  state,
+  after,
+  limit = pageLength.usual,
+}: Omit<CallOf<"list">, "type">): PageRequest | TextReply {
+  if (!Number.isInteger(limit) || limit < 1 || limit > pageLength.max)
+    return refusal("INVALID_REQUEST", `limit must be a number from 1 to ${pageLength.max}`);
+  if (state !== null && state !== "pending" && state !== "rejected")
+    return refusal("INVALID_REQUEST", "state must be pending or rejected, or left out for both");
+  const place = after === null ? { number: 0, position: -1 } : placeOf(after);
+  if (place === null) return refusal("INVALID_REQUEST", "expected the next of an earlier page in after");
+  return { state, limit, from: { ...place, position: place.position + 1 } };
 }
-
-async function pageOf(
-  groups: AsyncIterable<readonly RejectedWrite[]>,
-  limit: number,
-): Promise<{ readonly writes: readonly RejectedWrite[]; readonly hasMore: boolean }> {
-  const writes: RejectedWrite[] = [];
-  let bytes = 0;
-  for await (const group of groups)
-    for (const write of group) {
-      if (writes.length === limit || bytes >= pageBytesMax) return { writes, hasMore: true };
-      writes.push(write);
-      bytes += write.body.length;
-    }
-  return { writes, hasMore: false };
-}
-
-const rowOf = ({ id, source: { target }, error, body }: RejectedWrite): RejectedRow => ({
-  id,
-  ...(target.type === "named" && { db: target.name }),
-  error,
-  body: decoder.decode(body),
-});
 
 const countReply = (count: number): OutboxReply => ({ type: "done", value: { count } });
 

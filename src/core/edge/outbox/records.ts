@@ -5,14 +5,14 @@
  *
  * The checksum covers all that follows it. `done` is zero at first, and is the only field that is ever overwritten.
  *
- * A power cut can leave any part of an append, and none of its writes was confirmed. Damage, however, destroys confirmed writes, and must
- * be reported. To tell the two apart, `synced` says how many records were already on the disk when this one was written, and an empty
- * record, the seal, is written after each sync. An unreadable record is damaged if a later one says that it was synced.
+ * An unreadable record is either damaged, or a part of an append that a power cut has torn. It is damaged if the reader knows that it was
+ * synced (see `pending-file.ts`), or a later record says so: `synced` is the number of records that were already on the disk when this one
+ * was written. A record without a body is a seal. It ends a file of rejected writes, and any file of release 0.8.0.
  */
 import type { Hasher } from "../../base/mod.ts";
 
 const field = { done: 0, checksum: 4, position: 12, synced: 16, noteBytes: 20, bodyBytes: 24 } as const;
-const headBytes = 28;
+export const headBytes = 28;
 /** A value of `done` that damage is unlikely to produce. */
 const doneValue = 0x646f6e65;
 
@@ -36,6 +36,14 @@ export interface Entry extends Content {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const noBytes = new Uint8Array(0);
+
+/** Returns what is left of a damaged record's body. Its note is skipped, unless that length is damaged too. */
+function remainsOf(record: Uint8Array): Uint8Array {
+  if (record.length <= headBytes) return noBytes;
+  const bodyOffset = headBytes + new DataView(record.buffer, record.byteOffset).getUint32(field.noteBytes);
+  const body = record.subarray(bodyOffset < record.length ? bodyOffset : headBytes);
+  return body.subarray(0, body.findLastIndex((byte) => byte !== 0) + 1);
+}
 
 /** Encodes and reads the records of one file. */
 export class Records {
@@ -62,8 +70,13 @@ export class Records {
     return bytes;
   }
 
-  seal(count: number): Uint8Array {
-    return this.encode({ note: "", body: noBytes }, count, count);
+  seal(count: number, note = ""): Uint8Array {
+    return this.encode({ note, body: noBytes }, count, count);
+  }
+
+  /** Returns the record at the start of these bytes, whatever its position, or null if it is not sound. */
+  first(bytes: Uint8Array): Entry | null {
+    return this.#entryAt(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0);
   }
 
   /** Yields the entries from the position `first` on, which is at offset 0. Those before `knownCount` are known to have been synced. */
@@ -80,8 +93,7 @@ export class Records {
       }
       if (position >= knownCount && this.#find(view, offset, field.synced, position) === null) return;
       const end = this.#find(view, offset, field.position, position) ?? bytes.length;
-      const body = bytes.subarray(Math.min(offset + headBytes, end), end);
-      yield { position, offset, end, state: "damaged", note: "", body };
+      yield { position, offset, end, state: "damaged", note: "", body: remainsOf(bytes.subarray(offset, end)) };
       offset = end;
     }
   }

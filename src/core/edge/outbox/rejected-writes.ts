@@ -1,17 +1,23 @@
 import { joinBytes, partitionPoint, present } from "../../base/mod.ts";
-import type { Rejection } from "../../sql/request/mod.ts";
 import { type FileName, placeOf, type Source, type WritePlace, writeIdOf } from "./file-names.ts";
-import { asNothingWritten, type OutboxDisk } from "./outbox-disk.ts";
+import type { OutboxDisk } from "./outbox-disk.ts";
+import { type Entry, headBytes } from "./records.ts";
+import { originOf, type StoredNote, type StoredWrite, storedWrite } from "./write-note.ts";
 
-interface Note extends Rejection {
+export interface Verdict {
+  readonly error: string;
+  /** Missing if the hub or the device was of release 0.8.0. */
+  readonly code?: string | undefined;
   /** Set if the body is not what was added. */
-  readonly isDamaged?: boolean;
+  readonly isDamaged?: boolean | undefined;
 }
 
-export interface RejectedWrite extends Note {
-  readonly id: string;
-  readonly source: Source;
-  readonly body: Uint8Array;
+interface RejectedNote extends StoredNote, Verdict {
+  readonly position: number;
+}
+
+export interface RejectedWrite extends StoredWrite {
+  readonly verdict: Verdict;
 }
 
 export type RejectedName = Extract<FileName, { type: "rejected" }>;
@@ -19,6 +25,10 @@ export type RejectedName = Extract<FileName, { type: "rejected" }>;
 interface RejectedFile {
   readonly name: RejectedName;
   readonly sizeBytes: number;
+  /** The positions at which its writes were first added, by the secrets of those files. */
+  readonly origins: ReadonlyMap<string, Set<number>>;
+  /** True if damage had destroyed some of its writes when it was loaded. */
+  readonly isDamaged: boolean;
   /** Without the forgotten ones. */
   count: number;
 }
@@ -27,16 +37,21 @@ const byPlace = ({ name: left }: RejectedFile, { name: right }: RejectedFile): n
   left.source.number - right.source.number || left.through - right.through;
 
 /** Whether a file may have a write at or after this place. */
-const reaches = ({ name }: RejectedFile, { number, position }: WritePlace): boolean =>
-  name.source.number > number || (name.source.number === number && name.through > position);
+export const reaches = ({ source, through }: Omit<RejectedName, "type">, { number, position }: WritePlace): boolean =>
+  source.number > number || (source.number === number && through > position);
+
+/** Equals the ID, unless the write has been resent. */
+export const placeTextOf = ({ source, position }: StoredWrite): string => writeIdOf(source, position);
 
 /**
- * The writes that the hub has rejected, in the order in which they were added. Each answer that has some gets a file, which appears
- * atomically. The note of a record is its `Note` as JSON, and `done` means that it has been forgotten.
+ * The writes that the hub has rejected, in the order in which they were sent. Each answer that has some gets a file, which appears
+ * atomically and ends with an empty record. The note of a record is its `RejectedNote` as JSON, and `done` means that it has been forgotten.
  */
 export class RejectedWrites {
   readonly #disk: OutboxDisk;
   #files: RejectedFile[] = [];
+  /** The places of the writes that have been resent, by their IDs. */
+  readonly #movedTo = new Map<string, string>();
 
   constructor(disk: OutboxDisk) {
     this.#disk = disk;
@@ -46,65 +61,74 @@ export class RejectedWrites {
     return this.#files;
   }
 
-  /** Reads the files of earlier processes. Returns the number of records that damage has destroyed. */
-  async load(names: readonly RejectedName[]): Promise<number> {
-    let damagedCount = 0;
+  /** Reads the files of earlier processes, and passes the writes of each to `found`. */
+  async load(names: readonly RejectedName[], found: (writes: readonly RejectedWrite[]) => void): Promise<void> {
     for (const name of names) {
       const bytes = await this.#disk.read(name);
-      const states = Array.from(this.#disk.recordsOf(name.source).read(bytes), ({ state }) => state);
-      damagedCount += states.filter((state) => state === "damaged").length;
-      this.#files.push({ name, sizeBytes: bytes.length, count: states.filter((state) => state === "open").length });
+      const entries = [...this.#disk.recordsOf(name.source).read(bytes)];
+      const isCut = entries.length === 0 || bytes.length - (entries.at(-1)?.end ?? 0) !== headBytes;
+      const writes = writesOf(name.source, entries);
+      this.#index(name, bytes.length, writes, isCut || entries.some(({ state }) => state === "damaged"));
+      found(writes);
     }
     this.#files.sort(byPlace);
-    return damagedCount;
+  }
+
+  #index(name: RejectedName, sizeBytes: number, writes: readonly RejectedWrite[], isDamaged: boolean): void {
+    const origins = new Map<string, Set<number>>();
+    for (const write of writes) {
+      const { secret, position } = originOf(write, null);
+      origins.getOrInsertComputed(secret, () => new Set()).add(position);
+      if (write.id !== placeTextOf(write)) this.#movedTo.set(write.id, placeTextOf(write));
+    }
+    this.#files.push({ name, sizeBytes, origins, isDamaged, count: writes.length });
   }
 
   /** Durably keeps writes from before the position `through` of a file. */
-  async keep(source: Source, through: number, writes: readonly Omit<RejectedWrite, "id" | "source">[]): Promise<void> {
+  async keep(source: Source, through: number, writes: readonly RejectedWrite[]): Promise<void> {
     const disk = this.#disk;
     const name: RejectedName = { type: "rejected", source, through };
     const records = disk.recordsOf(source);
-    const encoded = writes.map(({ body, ...note }, nth) =>
-      records.encode({ note: JSON.stringify(note), body }, nth, nth),
+    const encoded = writes.map(({ position, note, verdict, body }, nth) =>
+      records.encode(
+        { note: JSON.stringify({ position, ...note, ...verdict } satisfies RejectedNote), body },
+        nth,
+        nth,
+      ),
     );
     const bytes = joinBytes([...encoded, records.seal(writes.length)]);
-    const draft = `${disk.dir}/rejected.new`;
-    await this.#write(draft, bytes).catch(asNothingWritten);
-    await disk.files.call("rename", draft, disk.pathOf(name));
+    await disk.replace(disk.pathOf(name), bytes);
     await disk.syncDir();
-    this.#files.push({ name, sizeBytes: bytes.length, count: writes.length });
+    this.#index(name, bytes.length, writes, false);
     this.#files.sort(byPlace);
   }
 
-  async #write(path: string, bytes: Uint8Array): Promise<void> {
-    await this.#disk.files.call("remove", path);
-    await this.#disk.using(path, "create", async (file) => {
-      await file.call("writeAt", bytes, 0);
-      await file.call("dataSync");
-    });
+  async find(id: string): Promise<RejectedWrite | null> {
+    const file = this.#holderOf(this.#movedTo.get(id) ?? id);
+    return file === undefined ? null : ((await this.#read(file)).find((write) => write.id === id) ?? null);
   }
 
-  /** Yields the writes from a place on, one file's at a time. */
-  async *from(place: WritePlace): AsyncGenerator<readonly RejectedWrite[]> {
-    for (const file of this.#files.filter((one) => reaches(one, place))) {
-      const isLater = file.name.source.number > place.number;
-      yield (await this.#read(file)).filter(({ position }) => isLater || position >= place.position);
-    }
-  }
-
-  /** Durably forgets the writes with these IDs. Returns how many there were. */
-  async forget(ids: readonly string[]): Promise<number> {
-    const wanted = new Set(ids);
-    const holders = new Set(ids.flatMap((id) => this.#holderOf(id) ?? []));
-    let forgottenCount = 0;
-    for (const file of holders) {
-      const offsets = (await this.#read(file)).filter(({ id }) => wanted.has(id)).map(({ offset }) => offset);
-      if (offsets.length === file.count) await this.#remove([file]);
+  /** Durably forgets the writes at these places. */
+  async forget(places: readonly string[]): Promise<void> {
+    const wanted = new Set(places);
+    for (const file of new Set(places.flatMap((place) => this.#holderOf(place) ?? []))) {
+      const writes = (await this.#read(file)).filter((write) => wanted.has(placeTextOf(write)));
+      if (writes.length === 0) continue;
+      const offsets = writes.map(({ offset }) => offset);
+      // A damaged file stays as the report of its loss.
+      if (writes.length === file.count && !file.isDamaged) await this.#remove([file]);
       else await this.#disk.markDone(file.name, offsets, "synced");
-      file.count -= offsets.length;
-      forgottenCount += offsets.length;
+      file.count -= writes.length;
+      this.#unindex(file, writes);
     }
-    return forgottenCount;
+  }
+
+  #unindex({ origins }: RejectedFile, writes: readonly RejectedWrite[]): void {
+    for (const write of writes) {
+      const { secret, position } = originOf(write, null);
+      origins.get(secret)?.delete(position);
+      if (this.#movedTo.get(write.id) === placeTextOf(write)) this.#movedTo.delete(write.id);
+    }
   }
 
   /** Returns the writes that a file still has. */
@@ -113,9 +137,17 @@ export class RejectedWrites {
     return file === undefined ? [] : this.#read(file);
   }
 
-  /** Durably forgets all writes that these files still have. Returns how many there were. */
-  async forgetFiles(names: readonly RejectedName[]): Promise<number> {
+  /** Durably forgets all writes that these files still have, and passes those of each to `found`. Returns how many there were. */
+  async forgetFiles(
+    names: readonly RejectedName[],
+    found: (writes: readonly RejectedWrite[]) => void,
+  ): Promise<number> {
     const files = names.flatMap((name) => this.#named(name) ?? []);
+    for (const file of files) {
+      const writes = await this.#read(file);
+      this.#unindex(file, writes);
+      found(writes);
+    }
     await this.#remove(files);
     return files.reduce((sum, file) => sum + file.count, 0);
   }
@@ -125,14 +157,14 @@ export class RejectedWrites {
     return file?.name.source.secret === source.secret && file.name.through === through ? file : undefined;
   }
 
-  #holderOf(id: string): RejectedFile | undefined {
-    const place = placeOf(id);
+  #holderOf(placeText: string): RejectedFile | undefined {
+    const place = placeOf(placeText);
     return place === null ? undefined : this.#firstReaching(place);
   }
 
   #firstReaching(place: WritePlace): RejectedFile | undefined {
     const files = this.#files;
-    return files[partitionPoint(0, files.length, (nth) => !reaches(present(files[nth], "it is in range"), place))];
+    return files[partitionPoint(0, files.length, (nth) => !reaches(present(files[nth], "it is in range").name, place))];
   }
 
   async #remove(files: readonly RejectedFile[]): Promise<void> {
@@ -143,14 +175,16 @@ export class RejectedWrites {
     this.#files = this.#files.filter((file) => !removed.has(file));
   }
 
-  async #read({ name }: RejectedFile): Promise<readonly (RejectedWrite & { readonly offset: number })[]> {
-    const { source } = name;
-    const entries = [...this.#disk.recordsOf(source).read(await this.#disk.read(name))];
-    return entries
-      .filter(({ state }) => state === "open")
-      .map(({ note, body, offset }) => {
-        const noted: Note = JSON.parse(note);
-        return { ...noted, id: writeIdOf(source, noted.position), source, body, offset };
-      });
+  async #read({ name }: RejectedFile): Promise<ReturnType<typeof writesOf>> {
+    return writesOf(name.source, [...this.#disk.recordsOf(name.source).read(await this.#disk.read(name))]);
   }
+}
+
+function writesOf(source: Source, entries: readonly Entry[]): readonly (RejectedWrite & Pick<Entry, "offset">)[] {
+  return entries
+    .filter(({ state }) => state === "open")
+    .map(({ note, body, offset }) => {
+      const { position, error, code, isDamaged, ...noted }: RejectedNote = JSON.parse(note);
+      return { ...storedWrite(source, position, noted, body), verdict: { error, code, isDamaged }, offset };
+    });
 }

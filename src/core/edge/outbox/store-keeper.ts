@@ -1,13 +1,11 @@
 import { messageOf } from "../../base/mod.ts";
 import { SerialQueue } from "../../base/streams/mod.ts";
-import type { Entropy } from "../../ports/mod.ts";
-import { NothingWritten, type OutboxDisk } from "./outbox-disk.ts";
-import { OutboxStore } from "./outbox-store.ts";
+import { NothingWritten } from "./outbox-disk.ts";
+import { OutboxStore, type StoreOptions } from "./outbox-store.ts";
 
-interface KeeperOptions {
-  readonly disk: OutboxDisk;
-  readonly entropy: Entropy;
-  log(text: string): void;
+type Figures = "counts" | "bytes" | "problem" | "revision" | "lanes" | "fileOf" | "uncopied" | "rejected";
+
+interface KeeperOptions extends StoreOptions {
   /** Called after each operation. */
   changed(): void;
 }
@@ -24,7 +22,7 @@ export class StoreKeeper {
   }
 
   /** Null unless it is open. Only its figures may be read outside of an operation. */
-  get current(): Pick<OutboxStore, "counts" | "bytes" | "lanes" | "fileOf"> | null {
+  get current(): Pick<OutboxStore, Figures> | null {
     return this.#store;
   }
 
@@ -54,9 +52,8 @@ export class StoreKeeper {
   }
 
   async #open(): Promise<OutboxStore> {
-    const { disk, entropy, log } = this.#options;
-    const store = new OutboxStore(disk, entropy);
-    await store.open(log).catch((error) => {
+    const store = new OutboxStore(this.#options);
+    await store.open().catch((error) => {
       throw new NothingWritten(`the outbox can't be opened: ${messageOf(error)}`);
     });
     return store;

@@ -30,5 +30,5 @@ test.each<[string, BatchEnd[], object]>([
   ["only the last answer holds a lane", [held, cut], { isHeld: false }],
 ])("%s", (_, ends, expected) => {
   const state = ends.reduce(nextLaneState, flowingLane);
-  expect({ ...state, isLast: isLastTry(state) }).toMatchObject(expected);
+  expect({ ...state, isLast: isLastTry(state.suspectCount) }).toMatchObject(expected);
 });

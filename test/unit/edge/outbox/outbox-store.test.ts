@@ -2,26 +2,31 @@
 import { expect, test } from "vitest";
 import { createHasher } from "../../../../src/core/base/mod.ts";
 import { NothingWritten, OutboxDisk } from "../../../../src/core/edge/outbox/outbox-disk.ts";
-import { OutboxStore } from "../../../../src/core/edge/outbox/outbox-store.ts";
+import { OutboxStore, type StoreOptions } from "../../../../src/core/edge/outbox/outbox-store.ts";
 import type { RejectedWrite } from "../../../../src/core/edge/outbox/rejected-writes.ts";
 import { blockingFiles } from "../../../../src/core/ports/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { Rng } from "../../../support/rng.ts";
+import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 const hasher = await createHasher();
 const target = { type: "default" } as const;
-const contentOf = (name: string, length = 400) => ({ note: "", body: new TextEncoder().encode(name.padEnd(length)) });
+const contentOf = (name: string, length = 400) => ({ note: {}, body: new TextEncoder().encode(name.padEnd(length)) });
 const nameOf = ({ body }: { body: Uint8Array }): string => new TextDecoder().decode(body).trim();
+const dir = "/data/outbox";
+const dayMs = 24 * 3_600_000;
 
-async function openStore(files: FaultyFiles, rng: Rng): Promise<OutboxStore> {
-  const store = new OutboxStore(new OutboxDisk(blockingFiles(files), "/data/outbox", hasher), rng);
-  await store.open((text) => expect.fail(text));
+async function openStore(files: FaultyFiles, rng: Rng, options: Partial<StoreOptions> = {}): Promise<OutboxStore> {
+  const disk = new OutboxDisk(blockingFiles(files), dir, hasher);
+  const ports = { clock: new VirtualTime(), entropy: rng };
+  const store = new OutboxStore({ disk, ports, log: (text) => expect.fail(text), ...options });
+  await store.open();
   return store;
 }
 
 async function rejectedOf(store: OutboxStore): Promise<RejectedWrite[]> {
   const writes = [];
-  for await (const group of store.rejectedFrom({ number: 0, position: 0 })) writes.push(...group);
+  for (const { name } of store.rejected.files) writes.push(...(await store.rejected.writesIn(name)));
   return writes;
 }
 
@@ -51,7 +56,7 @@ const steps: [run: (store: OutboxStore) => Promise<unknown>, pending: string, re
   ],
   [(store) => store.settle(firstFile(store), 4, failing(1, 2, 3)), "e", "bcd"],
   [async (store) => store.resend(target, (await rejectedOf(store)).slice(0, 1)), "eb", "cd"],
-  [async (store) => store.forget((await rejectedOf(store))[0]?.id ?? ""), "eb", "d"],
+  [async (store) => store.forget((await rejectedOf(store)).slice(0, 1)), "eb", "d"],
   [(store) => store.settle(firstFile(store), 6, failing(4, 5)), "", "deb"],
   [async (store) => store.resend(target, await rejectedOf(store)), "deb", ""],
   [(store) => store.close(), "deb", ""],
@@ -119,4 +124,124 @@ test("a write that finds no room is not stored, and the next one goes to a new f
   const [next] = await store.add(target, [contentOf("e")]);
   expect([first, next]).toEqual([expect.stringMatching(/^1-0-/), expect.stringMatching(/^2-0-/)]);
   expect(await placesOf(await openStore(files, new Rng(2, "full")))).toEqual({ pending: ["a", "e"], rejected: [] });
+});
+
+const pathOf = (files: FaultyFiles, ending: string): string =>
+  `${dir}/${files.list(dir).find((name) => name.endsWith(ending))}`;
+const zeroLastBlock = (bytes: Uint8Array) => bytes.fill(0, Math.floor((bytes.length - 1) / 4096) * 4096);
+const quietly = { log: () => {} };
+
+const harms: Record<string, (bytes: Uint8Array) => Uint8Array> = {
+  "a zeroed last block": zeroLastBlock,
+  "a lost last block": (bytes) => bytes.slice(0, 4096),
+  "a zeroed file": (bytes) => bytes.fill(0),
+  "an emptied file": (bytes) => bytes.slice(0, 0),
+};
+
+test.each(Object.entries(harms))(
+  "after a power cut and %s, each confirmed write is sound or reported",
+  async (_, harm) => {
+    const rng = new Rng(1, "damage");
+    const files = new FaultyFiles();
+    const before = await openStore(files, rng);
+    const ids = [];
+    for (let nth = 0; nth < 15; nth++) ids.push(...(await before.add(target, [contentOf(`${nth}`)])));
+    files.crash(() => 0);
+    const path = pathOf(files, ".pending");
+    files.put(path, harm(files.bytes(path)));
+    const store = await openStore(files, rng, quietly);
+    const sound = (await firstFile(store).read(() => true)).filter(({ state }) => state === "open");
+    const damaged = await store.settle(firstFile(store), 15, []);
+    expect([...sound, ...damaged].map(({ id }) => id)).toEqual(ids);
+    expect(damaged.at(-1)?.verdict.code).toBe("WRITE_DAMAGED");
+  },
+);
+
+test.each([
+  ["is damaged too", (files: FaultyFiles) => files.flip(pathOf(files, ".seal"), 20, 1)],
+  ["is missing, as under 0.8.0", (files: FaultyFiles) => files.remove(pathOf(files, ".seal"))],
+])("a damaged end is reported if the seal %s", async (_, harmSeal) => {
+  const rng = new Rng(1, "damage");
+  const files = new FaultyFiles();
+  await (await openStore(files, rng)).add(target, Array(15).fill(contentOf("a")));
+  harmSeal(files);
+  expect(await placesOf(await openStore(files.clone(), rng, quietly))).toMatchObject({ pending: Array(15).fill("a") });
+  files.put(pathOf(files, ".pending"), zeroLastBlock(files.bytes(pathOf(files, ".pending"))));
+  const store = await openStore(files, rng, quietly);
+  expect(await store.settle(firstFile(store), 15, [])).toMatchObject([{ verdict: { code: "WRITE_DAMAGED" } }]);
+});
+
+test("damage at the end of rejected writes is a problem until all are forgotten", async () => {
+  const rng = new Rng(1, "damage");
+  const files = new FaultyFiles();
+  const before = await openStore(files, rng);
+  await before.add(target, [contentOf("a", 3000), contentOf("b", 3000)]);
+  await before.settle(firstFile(before), 2, failing(0, 1));
+  files.put(pathOf(files, ".rejected"), zeroLastBlock(files.bytes(pathOf(files, ".rejected"))));
+  const store = await openStore(files, rng, quietly);
+  expect(store.problem).toContain("damage");
+  await store.forgetFiles(store.rejected.files.map(({ name }) => name));
+  expect(store.problem).toBeNull();
+});
+
+test.each([
+  [30_000, 1, false],
+  [30_000, 5, true],
+  [60, 1, false],
+])(
+  "writes of %i bytes, with one in %i rejected, drain while the copy takes all free space",
+  async (bytes, every, keepsSettled) => {
+    const files = new FaultyFiles();
+    const store = await openStore(files, new Rng(1, "jam"), { keepsSettled });
+    const count = bytes < 100 ? 1_500 : 150;
+    while (store.counts.pending < count)
+      await store.add(target, Array(count - store.counts.pending).fill(contentOf("a", bytes)));
+    while (store.counts.pending > 0) {
+      files.roomBytes = files.usedBytes();
+      const file = firstFile(store);
+      const positions = Array.from(
+        { length: Math.min(file.pendingCount, count / 15) },
+        (_, nth) => file.settledCount + nth,
+      );
+      const rejections = positions.filter((position) => position % every === 0);
+      await store.settle(file, file.settledCount + positions.length, failing(...rejections));
+    }
+    expect(store.counts.rejected).toBe(count / every);
+  },
+);
+
+test("a key stays taken after its write is applied, through power cuts, and is freed when it is forgotten", async () => {
+  const rng = new Rng(1, "keys");
+  const files = new FaultyFiles();
+  let store = await openStore(files, rng);
+  const keys = [..."abcd"].map((name) => store.keys.keyFor(`0:${name}`, contentOf(name).body));
+  const ids = await store.add(
+    target,
+    keys.map((key) => ({ ...contentOf("x"), note: { key } })),
+  );
+  const [, forgotten] = await store.settle(firstFile(store), 3, failing(1, 2));
+  await store.forget(forgotten === undefined ? [] : [forgotten]);
+  for (const _ of ["before", "after"]) {
+    const owners = await Promise.all(keys.map((key) => store.keys.find(target, key)));
+    expect(owners).toEqual(keys.map(({ digest }, nth) => (nth === 2 ? null : { id: ids[nth], digest })));
+    files.crash(() => 0);
+    store = await openStore(files, rng);
+  }
+});
+
+test("a file's birth follows the hub's clock across restarts, and an old file gets no more writes", async () => {
+  const rng = new Rng(1, "birth");
+  const files = new FaultyFiles();
+  let deviceMs = 1_000;
+  const options = { ports: { clock: { nowMs: () => deviceMs, monotonicMs: () => 0 }, entropy: rng } };
+  const first = await openStore(files, rng, options);
+  await first.add(target, [contentOf("a")]);
+  await first.hearHubTime(500 * dayMs);
+  const second = await openStore(files, rng, options);
+  for (const days of [1, 1, 40]) {
+    deviceMs += days * dayMs;
+    await second.add(target, [contentOf("b")]);
+  }
+  const births = [...(await openStore(files, rng)).lanes.values()].flat().map(({ birthMs }) => birthMs);
+  expect(births).toEqual([null, 501 * dayMs, 542 * dayMs]);
 });

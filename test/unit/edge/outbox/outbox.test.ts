@@ -1,12 +1,19 @@
 /** An outbox on a disk in memory, with virtual time and a hub whose answers the test chooses. */
 import { expect, onTestFinished, test } from "vitest";
-import { createHasher, logIndex } from "../../../../src/core/base/mod.ts";
+import { createHasher, databaseIdentity, logIndex } from "../../../../src/core/base/mod.ts";
 import type { HubRoute } from "../../../../src/core/edge/device/mod.ts";
 import { Outbox, type OutboxOptions } from "../../../../src/core/edge/outbox/outbox.ts";
-import type { OutboxDelivery } from "../../../../src/core/peers/wire/mod.ts";
+import type { NotedDelivery } from "../../../../src/core/peers/wire/mod.ts";
 import { AsyncFiles, blockingFiles, delay } from "../../../../src/core/ports/mod.ts";
-import type { OutboxCall, OutboxStatus } from "../../../../src/core/service/mod.ts";
-import { encodeOutboxAnswer, type OutboxRun, splitBatch } from "../../../../src/core/sql/request/mod.ts";
+import type { OutboxCall, OutboxPage, OutboxStatus } from "../../../../src/core/service/mod.ts";
+import {
+  encodeOutboxAnswer,
+  type OutboxRun,
+  type SettledWrite,
+  splitBatch,
+  splitNotedBatch,
+} from "../../../../src/core/sql/request/mod.ts";
+import type { WriteNote } from "../../../../src/core/sql/results/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { Rng } from "../../../support/rng.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
@@ -22,15 +29,26 @@ const rejecting =
   (countMax: number): Hub =>
   (offered) => {
     const count = Math.min(offered, countMax);
-    const rejections = Array.from({ length: count }, (_, position) => ({ position, error: "no" }));
+    const rejections = Array.from({ length: count }, (_, position) => ({
+      position,
+      error: "no",
+      code: "SQLITE_ERROR",
+    }));
     return { count, rejections, obstacle: null };
   };
 const full: Hub = () => ({ count: 0, rejections: [], obstacle: { message: "full", isSuspect: false } });
 
 class Device {
-  readonly files = new FaultyFiles();
+  readonly files: FaultyFiles;
   readonly time = new VirtualTime();
   readonly outbox: Outbox;
+  readonly deliveries: NotedDelivery[] = [];
+  readonly notes: WriteNote[] = [];
+  /** What the copy says about rejected writes. */
+  settled: readonly SettledWrite[] = [];
+  /** The hub never answers for these databases. */
+  readonly busyDatabases = new Set<string>();
+  isHubOld = false;
   /** Null while the device is offline. */
   #hub: Hub | null = null;
   sentBytes = 0;
@@ -38,7 +56,8 @@ class Device {
   copiedAtMs = 0;
   isDiskHung = false;
 
-  constructor(options: Partial<OutboxOptions> = {}) {
+  constructor(options: Partial<OutboxOptions> = {}, files = new FaultyFiles()) {
+    this.files = files;
     const { time } = this;
     const { run } = blockingFiles(this.files);
     const stop = new AbortController();
@@ -64,17 +83,27 @@ class Device {
       },
       log: { log: () => {} } as unknown as OutboxOptions["log"],
       stopping: stop.signal,
-      targetOf: async () => ({ ok: true, value: { type: "default" } }),
+      copy: { version: () => this.settled.length, settledWrites: async () => this.settled },
+      targetOf: async (name) => ({
+        ok: true,
+        value: name === undefined ? { type: "default" } : { type: "named", name, identity: databaseIdentity(0) },
+      }),
       failed: (error) => expect.fail(String(error)),
       ...options,
     });
   }
 
-  async #call(name: string, { after }: OutboxDelivery, { body }: { body: Uint8Array<ArrayBuffer> }) {
-    if (name !== "outbox-send") return { type: "answered", value: {}, body: null };
-    this.sentBytes += body.length;
-    const run = (this.#hub ?? full)(splitBatch(body, Number.POSITIVE_INFINITY)?.length ?? 0);
-    const rejections = run.rejections.map(({ position, error }) => ({ position: after + position, error }));
+  async #call(name: string, delivery: NotedDelivery, { body }: { body: Uint8Array<ArrayBuffer> }) {
+    if (name === "outbox-counts") return { type: "answered", value: {}, body: null };
+    if (name === "outbox-deliver" && this.isHubOld) return { type: "failed", error: { type: "unsupported" } };
+    const { after, target } = delivery;
+    if (target.type === "named" && this.busyDatabases.has(target.name)) return new Promise(() => {});
+    const { notes = [], writes = body } = (name === "outbox-deliver" ? splitNotedBatch(body) : null) ?? {};
+    this.deliveries.push(delivery);
+    this.notes.push(...notes);
+    this.sentBytes += writes.length;
+    const run = (this.#hub ?? full)(splitBatch(writes, Number.POSITIVE_INFINITY)?.length ?? 0);
+    const rejections = run.rejections.map((one) => ({ ...one, position: after + one.position }));
     const answer = { through: after + run.count, knownFrom: 0, lostCount: 0, rejections, obstacle: run.obstacle };
     return { type: "answered", value: { type: "json", index: logIndex(1) }, body: encodeOutboxAnswer(answer) };
   }
@@ -86,9 +115,9 @@ class Device {
     return this.time.pass(0);
   }
 
-  add(value: string, length = 0) {
+  add(value: string, length = 0, options: { key?: string; database?: string } = {}) {
     const body = new TextEncoder().encode(JSON.stringify([["SELECT ?", value.padEnd(length)]]));
-    return this.outbox.serve({ type: "add", format: "json", body });
+    return this.outbox.serve({ type: "add", format: "json", body, ...options });
   }
 
   async addMany(count: number, length = 0): Promise<void> {
@@ -99,6 +128,10 @@ class Device {
   async valueOf(call: OutboxCall): Promise<unknown> {
     const reply = await this.outbox.serve(call);
     return reply.type === "done" ? reply.value : reply;
+  }
+
+  async list(options: Partial<Extract<OutboxCall, { type: "list" }>> = {}): Promise<OutboxPage> {
+    return (await this.valueOf({ type: "list", state: null, after: null, ...options })) as OutboxPage;
   }
 
   async status(): Promise<OutboxStatus> {
@@ -125,7 +158,7 @@ test("a damaged write is never sent again, because its values may have changed",
   const device = new Device();
   await device.add("price 100");
   await device.add("sound");
-  const path = `${dir}/${device.files.list(dir)[0]}`;
+  const path = `${dir}/${device.files.list(dir).find((name) => name.endsWith(".pending"))}`;
   device.files.flip(path, Buffer.from(device.files.bytes(path)).indexOf("100"), 8);
   await device.link(rejecting(100));
   await device.link(null);
@@ -200,4 +233,107 @@ test("writes that the disk refuses leave no files behind", async () => {
   };
   for (let nth = 0; nth < 5; nth++) expect(await device.add("a")).toMatchObject({ code: "UNAVAILABLE" });
   expect(device.files.list(dir)).toEqual([]);
+});
+
+test("a key is stored once, also if its repetitions share a sync, and each database has its own", async () => {
+  const device = new Device();
+  const key = "0:sale";
+  const replies = await Promise.all([
+    device.add("tea", 0, { key }),
+    device.add("tea", 0, { key }),
+    device.add("cake", 0, { key }),
+    device.add("cake", 0, { key, database: "other" }),
+  ]);
+  const [{ id } = { id: "" }] = (await device.list()).writes;
+  const replay = { value: { id }, isReplayed: true };
+  expect(replies).toMatchObject([{ value: { id } }, replay, { code: "IDEMPOTENCY_KEY_REUSED" }, { type: "done" }]);
+  expect(await device.status()).toMatchObject({ pending: 2 });
+  await device.link(applying);
+  expect(await device.add("tea", 0, { key })).toMatchObject(replay);
+});
+
+test("a resent write keeps its ID and key, names its origin, and leaves once the hub has settled that", async () => {
+  const device = new Device();
+  await device.add("tea", 0, { key: "0:sale" });
+  await device.link(rejecting(1));
+  const [first = expect.fail("it is rejected")] = (await device.status()).rejected;
+  const { id, added_at } = first;
+  const body = '["SELECT 2"]';
+  await device.valueOf({ type: "replace", id, format: "json", body: new TextEncoder().encode(body) });
+  await device.time.pass(0);
+  expect(await device.valueOf({ type: "resend", id })).toEqual({ count: 1 });
+  await device.time.pass(0);
+  expect((await device.list()).writes).toEqual([
+    { id, state: "rejected", key: "sale", added_at, error: "no", code: "SQLITE_ERROR", body },
+  ]);
+  const original = { file: device.deliveries[0]?.fileSecret ?? "", position: 0 };
+  expect(device.notes).toMatchObject([
+    { id, key: "sale", original: null },
+    { id, original },
+    { id, original },
+  ]);
+  device.settled = [{ ...original, settlement: "applied" }];
+  await device.time.pass(2_000);
+  expect(await device.status()).toMatchObject({ rejected_count: 0 });
+  expect(await device.add("tea", 0, { key: "0:sale" })).toMatchObject({ value: { id }, isReplayed: true });
+});
+
+test("a hub of 0.8.0 gets new writes, but no resend that an operator may have retried", async () => {
+  const device = new Device();
+  await device.add("tea");
+  await device.link(rejecting(1));
+  await device.link(null);
+  await device.add("cake");
+  await device.valueOf({ type: "resend", id: null });
+  device.isHubOld = true;
+  await device.link(applying);
+  await device.time.pass(30_000);
+  expect(await device.status()).toMatchObject({ pending: 1, problem: expect.stringContaining("after 0.8.0") });
+  device.isHubOld = false;
+  await device.time.pass(60_000);
+  expect(await device.status()).toMatchObject({ pending: 0 });
+});
+
+test("the tries of a slow write add up over the starts of a short-lived program", async () => {
+  const slow: Hub = () => ({ count: 0, rejections: [], obstacle: { message: "interrupted", isSuspect: true } });
+  const files = new FaultyFiles();
+  const lastTries = [];
+  for (let start = 0; start < 5; start++) {
+    const device = new Device({}, files);
+    if (start === 0) await device.add("slow");
+    await device.link(slow);
+    await device.outbox.close();
+    lastTries.push(...device.deliveries.map(({ isLastTry }) => isLastTry));
+  }
+  expect(lastTries).toEqual([false, false, false, false, true]);
+});
+
+test("databases that keep their batches waiting hold up no other", async () => {
+  const device = new Device();
+  for (const database of ["a", "b", "c"]) {
+    device.busyDatabases.add(database);
+    await device.add("waits", 0, { database });
+  }
+  await device.add("arrives");
+  await device.link(applying);
+  await device.time.pass(3_000);
+  expect(await device.status()).toMatchObject({ pending: 3 });
+});
+
+test("pages list each pending and rejected write once, and a watcher wakes at a change", async () => {
+  const device = new Device();
+  await device.addMany(3);
+  await device.link(rejecting(3));
+  await device.link(null);
+  await device.addMany(4, 400_000);
+  await device.valueOf({ type: "resend", id: (await device.status()).rejected[0]?.id ?? "" });
+  const listed = [];
+  let page = await device.list({ limit: 2 });
+  for (; page.next !== null; page = await device.list({ limit: 2, after: page.next })) listed.push(...page.writes);
+  const places = [...listed, ...page.writes].map(({ id, state }) => `${id.slice(0, 3)} ${state[0]}`);
+  expect(places).toEqual(["1-1 r", "1-2 r", "1-3 p", "1-4 p", "1-5 p", "2-0 p", "1-0 p"]);
+  const changed = device.list({ state: "rejected", unlike: page.version });
+  await device.time.pass(5_000);
+  await device.valueOf({ type: "forget", id: null });
+  expect(await changed).toMatchObject({ pending: 5, writes: [] });
 });
