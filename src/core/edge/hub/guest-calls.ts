@@ -8,7 +8,6 @@ import {
   type OutgoingReply,
 } from "../../peers/transport/mod.ts";
 import { abilities, type CallName, type StatementsCallName, unknownIndex } from "../../peers/wire/mod.ts";
-import type { Compression } from "../../ports/mod.ts";
 import { oneDatabaseRefusals } from "../../service/mod.ts";
 import { summaryOf } from "../../sql/request/mod.ts";
 import { refusal as refusalReply } from "../../sql/results/mod.ts";
@@ -17,16 +16,17 @@ import { type Feed, notNow } from "./feed.ts";
 import type { Guest } from "./guest.ts";
 import { checkStatements, onlyAtHub } from "./guest-statements.ts";
 import { LeaderShare } from "./leader-share.ts";
-import { outboxStatements, unpackBatch } from "./outbox-batches.ts";
+import { type BatchRoom, outboxStatements, readBatch } from "./outbox-batches.ts";
 
 /** How many calls a guest may have in progress. Each kind has its own limit, so that a device's clients can't hold up its copy. */
-const callsMax = { follow: 1, bulk: 32, outbox: 2, other: 1024 } as const;
+const callsMax = { follow: 1, bulk: 32, outbox: 8, other: 1024 } as const;
 type CallKind = keyof typeof callsMax;
 const kinds: { readonly [N in CallName]?: CallKind } = {
   follow: "follow",
   "snapshot-ask": "bulk",
   rows: "bulk",
   "outbox-send": "outbox",
+  "outbox-deliver": "outbox",
 };
 
 /** Calls that may wait for the write lock or for a lease have shares of their own, so that they can't keep out the call that ends their wait. */
@@ -43,7 +43,9 @@ export interface CallContext {
   readonly peers: Pick<CallHandler, "called">;
   readonly feed: Feed;
   readonly shares: LeaderShares;
-  readonly compression: Compression;
+  readonly batches: BatchRoom;
+  /** Unix time. */
+  nowMs(): number;
   /** Resolves to whether this node now has every earlier commit. */
   catchUp(): Promise<boolean>;
 }
@@ -78,6 +80,8 @@ const handlers: Handlers = {
   import: statements,
   queued: unsupported,
   "outbox-send": outboxBatch,
+  "outbox-deliver": outboxBatch,
+  clock: async ({ nowMs }) => ({ type: "answered", value: { nowMs: nowMs() }, body: null }),
   "outbox-counts": async (_, guest, { args }) => {
     guest.outbox = args;
     return { type: "answered", value: {}, body: null };
@@ -189,16 +193,30 @@ const otherDatabase = refusalReply(
   "these writes are for another database than the token of this guest",
 );
 
+/** Covers a wait for the writer, and a write that uses up its time twice. */
+const batchMsMax = 120_000;
+
+/** A batch that has had its turn goes on if its guest leaves. A slow write of a short-lived program would otherwise never reach a verdict. */
 async function outboxBatch(
   context: CallContext,
   guest: Guest,
-  call: IncomingCall<"outbox-send">,
+  call: IncomingCall<"outbox-send" | "outbox-deliver">,
 ): Promise<OutgoingReply<"outbox-send">> {
-  const args = outboxStatements(call.args, guest);
-  if (args === null) return { type: "answered", value: { ...otherDatabase, served: false }, body: null };
-  const batch = await unpackBatch(call.args, isBytes(call.body) ? call.body : new Uint8Array(0), context.compression);
-  if (!batch.ok) return refusal(batch.error);
-  return statements(context, guest, { ...call, name: "outbox", args, body: batch.value, signal: call.signal });
+  const { args: delivery, signal } = call;
+  const body = isBytes(call.body) ? call.body : new Uint8Array(0);
+  const run = async (unpacked: Uint8Array<ArrayBuffer> | null): Promise<OutgoingReply<"outbox-send">> => {
+    const batch = readBatch(delivery, unpacked);
+    if (!batch.ok) return refusal(batch.error);
+    const { writes, details } = batch.value;
+    const args = outboxStatements(delivery, guest, details);
+    if (args === null) return { type: "answered", value: { ...otherDatabase, served: false }, body: null };
+    const name = details === undefined ? "outbox" : "outbox-noted";
+    const lasting = { deadlineMs: context.host.nowMs() + batchMsMax, signal: new AbortController().signal };
+    return statements(context, guest, { ...call, ...lasting, name, args, body: writes });
+  };
+  return (
+    (await context.batches.unpack(guest.token, { isCompressed: delivery.isCompressed, body, signal }, run)) ?? notNow
+  );
 }
 
 async function atLeader<N extends CallName>(

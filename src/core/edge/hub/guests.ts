@@ -18,9 +18,12 @@ import { Feed, notNow } from "./feed.ts";
 import { type Guest, type GuestDatabase, GuestProgress } from "./guest.ts";
 import { type CallContext, GuestCalls, leaderShares } from "./guest-calls.ts";
 import { GuestMemory } from "./guest-memory.ts";
+import { BatchRoom, batchBytesMax } from "./outbox-batches.ts";
 
 const guestsMax = 2_000;
 const memoryBytes = { most: 128 * 1024 * 1024, least: 16 * 1024 * 1024 } as const;
+/** A batch of this size is accepted even while memory is short, because it takes little more than its call. */
+const smallBatchBytes = 4096;
 const checkIntervalMs = 1_000;
 const silentChecksMax = 60;
 /** A node without a leader sends its guests away after this many checks, so that a load balancer can give them a better one. */
@@ -167,12 +170,12 @@ export class Guests implements LocalGuests {
   }
 
   #admit(connection: GuestConnection, guest: Guest): void {
-    const { config } = this.#options;
     this.#context ??= this.#createContext();
     const calls = new GuestCalls(this.#context, guest);
     this.#admitted.set(connection, guest);
     const welcome = { name: guest.name, database: guest.database?.identity ?? null };
-    connection.admit(welcome, Math.min(config.httpBodyBytesMax, this.#memory.bytesMax / 2), {
+    connection.admit(welcome, {
+      refusalOf: (name, bodyBytes) => this.#refusalOfBody(name, bodyBytes),
       nowMs: () => this.#services.host.nowMs(),
       called: (_, call) => this.#serve(calls, guest, call),
       log: (text) => this.#connectionLog.add(guest.token, text),
@@ -184,14 +187,25 @@ export class Guests implements LocalGuests {
     this.#watch(connection, guest);
   }
 
+  /** An outbox has confirmed its writes already, so `-http-body-max` must not hold them up. */
+  #refusalOfBody(name: CallName, bodyBytes: number): string | null {
+    const isBatch = name === "outbox-send" || name === "outbox-deliver";
+    const { httpBodyBytesMax } = this.#options.config;
+    const bytesMax = isBatch ? batchBytesMax : Math.min(httpBodyBytesMax, this.#memory.bytesMax / 2);
+    if (bodyBytes > bytesMax) return `the request has ${bodyBytes} bytes, but the limit is ${bytesMax}`;
+    const mustWait = isBatch && bodyBytes > smallBatchBytes && !this.#memory.hasRoom;
+    return mustWait ? "the hub is busy with other guests" : null;
+  }
+
   #createContext(): CallContext {
     const { host, peers, tokens } = this.#services;
     const catchUp = async (): Promise<boolean> => (await tokens?.catchUp()) === true;
     const guests = (): number => this.#admitted.size;
     const log = (text: string): void => this.#refusalLog.add(text, text);
     const feed = new Feed({ host, memory: this.#memory, guests, catchUp, log }, this.#options.ports);
-    const { compression } = this.#options.ports;
-    return { host, peers, feed, catchUp, shares: leaderShares(), compression };
+    const nowMs = (): number => Math.floor(this.#options.ports.clock.nowMs());
+    const batches = new BatchRoom(this.#memory, this.#options.ports.compression);
+    return { host, peers, feed, catchUp, shares: leaderShares(), batches, nowMs };
   }
 
   get #feed(): Feed {

@@ -1,10 +1,15 @@
 import { mayTakeMore } from "../../base/mod.ts";
 
 /** A call takes one slot, and more for a large body. So at most about 16 MiB of small bodies are on their way. */
-const slotsMax = 512;
+const usualSlotsMax = 512;
 const slotBytes = 32 * 1024;
 /** Flow control lets only a part of a large body wait in the send buffer. */
 const callSlotsMax = 128;
+
+const slotsFor = (bodyBytes: number): number => Math.min(1 + Math.floor(bodyBytes / slotBytes), callSlotsMax);
+
+/** Frees a call's slots, or only those that a body of `keptBytes` doesn't need. */
+type FreeSlots = (keptBytes?: number) => void;
 
 interface TokenCalls {
   slots: number;
@@ -19,12 +24,16 @@ interface TokenCalls {
 export class LeaderShare {
   /** The token that has started a call most recently is last. */
   readonly #tokens = new Map<string, TokenCalls>();
-  #freeSlots = slotsMax;
+  #freeSlots: number;
 
-  /** Resolves to a function that frees the call's slots, or to null if the signal aborts first. */
-  take(token: string, bodyBytes: number, signal: AbortSignal): Promise<(() => void) | null> {
+  constructor(bytesMax = Number.POSITIVE_INFINITY) {
+    this.#freeSlots = Math.min(usualSlotsMax, Math.floor(bytesMax / slotBytes));
+  }
+
+  /** Resolves to null if the signal aborts first. */
+  take(token: string, bodyBytes: number, signal: AbortSignal): Promise<FreeSlots | null> {
     if (signal.aborted) return Promise.resolve(null);
-    const slots = Math.min(1 + Math.floor(bodyBytes / slotBytes), callSlotsMax);
+    let slots = slotsFor(bodyBytes);
     const calls = this.#tokens.getOrInsertComputed(token, () => ({ slots: 0, waiting: new Set() }));
     return new Promise((resolve) => {
       const count = (taken: number): void => {
@@ -42,8 +51,10 @@ export class LeaderShare {
       const start = (): void => {
         signal.removeEventListener("abort", giveUp);
         count(slots);
-        resolve(() => {
-          count(-slots);
+        resolve((keptBytes) => {
+          const kept = keptBytes === undefined ? 0 : Math.min(slots, slotsFor(keptBytes));
+          count(kept - slots);
+          slots = kept;
           // A token that starts a call moves to the end of the map, so the loop comes to it again.
           for (const other of this.#tokens.values()) this.#startNext(other);
         });

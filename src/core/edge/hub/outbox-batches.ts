@@ -1,35 +1,87 @@
 /** Turns a batch from a guest's outbox into a request for the leader. Nothing that the guest says is trusted. */
 import { hashForOutbox } from "../../auth/mod.ts";
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import type { CallArguments, OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
+import type { CallArguments, NotedDelivery, OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
 import type { Compression } from "../../ports/mod.ts";
 import { internalOptions } from "../../service/mod.ts";
 import { kinds } from "../../sql/kinds/mod.ts";
-import { outboxLimits, splitBatch } from "../../sql/request/mod.ts";
-import { type DatabaseChoice, optionsOf } from "../../sql/results/mod.ts";
+import { outboxLimits, splitBatch, splitNotedBatch } from "../../sql/request/mod.ts";
+import { type BatchDetails, type DatabaseChoice, optionsOf } from "../../sql/results/mod.ts";
 import type { Guest } from "./guest.ts";
+import type { GuestMemory } from "./guest-memory.ts";
+import { LeaderShare } from "./leader-share.ts";
 
-/** The largest write, with room for its framing. */
-const batchBytesMax = outboxLimits.writeBytesMax + 1024;
+/** The largest write, with room for its note and its framing. */
+export const batchBytesMax: number = outboxLimits.writeBytesMax + 8 * 1024;
 /** How long a batch may wait for the writer. */
 const startMsMax = 60_000;
 
-/** Returns the batch, or why it is invalid. */
-export async function unpackBatch(
-  { isCompressed }: OutboxDelivery,
-  body: Uint8Array<ArrayBuffer>,
-  compression: Compression,
-): Promise<Outcome<Uint8Array<ArrayBuffer>>> {
+/**
+ * A small message can unpack to a large batch, so batches wait here as they have arrived, and only a quarter of the guests' memory holds
+ * unpacked ones.
+ */
+export class BatchRoom {
+  readonly #memory: Pick<GuestMemory, "bytesMax" | "charge">;
+  readonly #compression: Compression;
+  readonly #share: LeaderShare;
+
+  constructor(memory: Pick<GuestMemory, "bytesMax" | "charge">, compression: Compression) {
+    this.#memory = memory;
+    this.#compression = compression;
+    this.#share = new LeaderShare(memory.bytesMax / 4);
+  }
+
+  /** Passes the unpacked body to `use`, or null if it is too large or damaged. Resolves to null if the signal aborts before its turn. */
+  async unpack<T>(
+    token: string,
+    { isCompressed, body, signal }: { isCompressed: boolean; body: Uint8Array<ArrayBuffer>; signal: AbortSignal },
+    use: (unpacked: Uint8Array<ArrayBuffer> | null) => Promise<T>,
+  ): Promise<T | null> {
+    const free = await this.#share.take(token, isCompressed ? batchBytesMax : body.length, signal);
+    if (free === null) return null;
+    let bytes = 0;
+    try {
+      const unpacked = isCompressed ? await this.#compression.decompress(body, batchBytesMax) : body;
+      bytes = unpacked?.length ?? 0;
+      this.#memory.charge(bytes);
+      free(bytes);
+      return await use(unpacked);
+    } finally {
+      this.#memory.charge(-bytes);
+      free();
+    }
+  }
+}
+
+export interface ReadBatch {
+  readonly writes: Uint8Array<ArrayBuffer>;
+  readonly details: BatchDetails | undefined;
+}
+
+/** Returns the writes of an unpacked body with their notes, or why it is invalid. */
+export function readBatch(
+  delivery: OutboxDelivery | NotedDelivery,
+  body: Uint8Array<ArrayBuffer> | null,
+): Outcome<ReadBatch> {
   const { batchWritesMax } = outboxLimits;
-  const batch = isCompressed && body.length <= batchBytesMax ? await compression.decompress(body, batchBytesMax) : body;
-  if (batch !== null && batch.length <= batchBytesMax && splitBatch(batch, batchWritesMax) !== null) return done(batch);
-  return failed(`expected a batch of at most ${batchWritesMax} writes and ${batchBytesMax} bytes`);
+  const invalid = failed(`expected a batch of at most ${batchWritesMax} writes and ${batchBytesMax} bytes`);
+  if (body === null) return invalid;
+  if (!("birthMs" in delivery))
+    return splitBatch(body, batchWritesMax) === null ? invalid : done({ writes: body, details: undefined });
+  const noted = splitNotedBatch(body);
+  if (noted === null) return invalid;
+  const notes = noted.notes.map(({ original, ...note }) => ({
+    ...note,
+    original: original && { ...original, file: hashForOutbox("file", original.file) },
+  }));
+  return done({ writes: noted.writes, details: { birthMs: delivery.birthMs, notes } });
 }
 
 /** Returns null if the writes are for a database that the guest's token is not for. */
 export function outboxStatements(
   { fileSecret, after, isLastTry, format, target }: OutboxDelivery,
   guest: Pick<Guest, "database" | "secretHash">,
+  details?: BatchDetails,
 ): CallArguments["outbox"] | null {
   const choice = choiceFor(target, guest);
   if (choice === null) return null;
@@ -40,6 +92,7 @@ export function outboxStatements(
     after,
     isLastTry,
     format,
+    ...(details && { details }),
   };
   const options = optionsOf({ ...choice, transaction: true, isStrict: format === "json", outbox });
   return {

@@ -127,10 +127,10 @@ export class GuestConnection implements PeerSocketEvents {
   }
 
   /** Begins to serve calls, which come from a node with this name whatever the guest says. */
-  admit({ name, database }: GuestWelcome, bodyBytesMax: number, handler: CallHandler): void {
+  admit({ name, database }: GuestWelcome, handler: Required<CallHandler>): void {
     const counting: CallHandler = { ...handler, called: (_, call) => this.#called(handler, call) };
     const from = { id: name, address: portlessAddress(name) };
-    this.#server = new CallServer(this.#connection, from, counting, bodyBytesMax);
+    this.#server = new CallServer(this.#connection, from, counting);
     this.#connection.allowFrames(frameBytesMax);
     this.#connection.write(encodeAdmission({ type: "welcome", name, database }));
   }

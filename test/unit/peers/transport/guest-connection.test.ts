@@ -46,7 +46,10 @@ function admitted(body: Uint8Array<ArrayBuffer> | null = null) {
     seen.calls++;
     return { type: "answered", value: { names: [] } as never, body } as const;
   };
-  connection.admit({ name: nodeId("till"), database: null }, 8 << 20, { nowMs: () => 0, log() {}, called });
+  connection.admit(
+    { name: nodeId("till"), database: null },
+    { nowMs: () => 0, log() {}, called, refusalOf: () => null },
+  );
   return { connection, time, seen };
 }
 
