@@ -147,6 +147,7 @@ export function falseCalls(rng: Rng, facts: HubFacts): readonly FalseCall[] {
     "outbox-noted": statements(rng, facts, "batch", null, [], "0".repeat(32), "1".repeat(32), index(), false, "json"),
     "outbox-send": { args: deliveryOf(rng), body: bodyOf(rng, rng.chance(0.9) ? "batch" : "json", facts) },
     "outbox-deliver": { args: [rng.pick([null, index()]), ...deliveryOf(rng)], body: notedBatchOf(rng, facts) },
+    rejection: of(rng.pick(["retry", "discard"]), "1-0-00000000", 1000),
     "outbox-counts": of(index(), index()),
     backup: of("binary", true, [], false),
     dump: of("sql-rowids", false, [], false),

@@ -8,6 +8,7 @@ export { NodeErasure } from "./node-erasure.ts";
 export { NodeProbes } from "./node-probes.ts";
 export { PastDatabases } from "./past-databases.ts";
 export { PeerService } from "./peer-service.ts";
+export { RejectionOrders } from "./rejection-orders.ts";
 export type { VacuumTimes } from "./status-report.ts";
 export { stateNames } from "./store-report.ts";
 export { Subscriptions } from "./subscriptions.ts";

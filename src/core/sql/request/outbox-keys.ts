@@ -4,9 +4,8 @@
  *
  *     ffffffff FILE               the mark of a file
  *     ffffffff FILE POSITION      the fate of a write that was rejected
- *     ffffffff FILE 00            how often the file's first pending write has run out of time or memory
  *     ffffffff ACCOUNT            the room that a token's marks and kept writes take
- *     fffffffe 00                 the horizon of expiry
+ *     fffffffe 00                 the horizon of expiry, and the latest NUMBER
  *     fffffffe 01 NUMBER          a kept write, numbered in the order of rejection
  *     fffffffe 02 ID              the number of the kept write with this ID
  *     fffffffe 03 NUMBER NTH      a piece of its body
@@ -20,7 +19,6 @@ const hex = (value: number, bytes: number): string => value.toString(16).padStar
 export const outboxKeys = {
   mark: (file: string): string => `ffffffff${file}`,
   fate: (file: string, position: number): string => `ffffffff${file}${hex(position, 4)}`,
-  tries: (file: string): string => `ffffffff${file}00`,
   account: (account: string): string => `ffffffff${account}`,
   horizon: "fffffffe00",
   kept: (number: number): string => `fffffffe01${hex(number, 6)}`,

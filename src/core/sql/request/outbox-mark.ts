@@ -8,7 +8,6 @@
  * Only the hub rejects a write, even one that keeps timing out, because a delayed copy of the batch could otherwise still apply it.
  */
 import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
-import type { OutboxBatch } from "../results/mod.ts";
 
 export const outboxLimits = {
   writeBytesMax: 1024 * 1024,
@@ -65,10 +64,45 @@ export interface OutboxAnswer extends OutboxMark {
   readonly hubTimeMs?: number | undefined;
 }
 
-/** Counts a suspect write as rejected, if this was its last try. */
-export function settleLastTry(run: OutboxRun, { isLastTry }: OutboxBatch): OutboxRun {
-  if (!isLastTry || run.count > 0 || run.obstacle?.isSuspect !== true) return run;
-  return { count: 1, rejections: [{ position: 0, error: run.obstacle.message }], obstacle: null };
+/** A write that meets a suspect obstacle this often is rejected. The hub counts, because a device may not live long enough to. */
+const triesMax = 5;
+/** A database with less room under its quota is full, and all of its writes wait. One with more is only too small for a large write. */
+const fullBelowBytes = 32 * 1024;
+
+export interface ObstacleFacts {
+  /** See `OutboxBatch`. */
+  readonly isLastTry: boolean;
+  readonly earlierTries: number;
+  /** The size of the batch's first write. */
+  readonly writeBytes: number;
+  /** The database's `bytes_max` and what is left of it, or null without one. */
+  readonly quota: { readonly bytes: number; readonly roomBytes: number } | null;
+}
+
+/** Rejects the first write of a run if it is itself the cause of its obstacle. `tries` is the count that the mark has to keep. */
+export function judgeObstacle(
+  run: OutboxRun,
+  facts: ObstacleFacts,
+): { readonly run: OutboxRun; readonly tries: number } {
+  const { isLastTry, earlierTries, writeBytes, quota } = facts;
+  const { count, obstacle } = run;
+  if (obstacle === null || count > 0) return { run, tries: 0 };
+  const { message, code } = obstacle;
+  const rejected = (error: string) => ({
+    run: { count: 1, rejections: [{ position: 0, error, code }], obstacle: null },
+    tries: 0,
+  });
+  const isFull = code === "SQLITE_FULL";
+  if (isFull && quota !== null) {
+    const isTooLarge = quota.roomBytes >= fullBelowBytes || writeBytes > quota.bytes;
+    const error = `${message}: this write doesn't fit into the ${quota.roomBytes} bytes that are left of the database's bytes_max`;
+    return isTooLarge ? rejected(error) : { run, tries: 0 };
+  }
+  // A full disk can't store the count either. If the count fits, the write is too large, or its table has no row IDs left.
+  if (!obstacle.isSuspect && !isFull) return { run, tries: 0 };
+  const tries = earlierTries + 1;
+  if (isLastTry || tries >= triesMax) return rejected(message);
+  return { run: { ...run, obstacle: { ...obstacle, isSuspect: true } }, tries };
 }
 
 /** Returns the mark after a run that began at the position `after`. */

@@ -69,6 +69,8 @@ export interface BatchPart {
   readonly statements: Statements;
   /** The error of a request that can't run; null if it can. */
   readonly fault: string | null;
+  /** The code of `fault`, unless the request is merely invalid. */
+  readonly code?: string;
   /** True if its own request has asked for `transaction`. */
   readonly isTransaction?: boolean;
   /** True if `fault` is a crash or an abort of SQLite in an earlier run. */

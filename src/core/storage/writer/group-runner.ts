@@ -237,7 +237,8 @@ export class GroupRunner {
     else if (crash instanceof UnusableConnection && mayShare(job.state)) isolate(job);
     else if (parts === undefined) settleFailure(job, failureOf(job, codeOf(crash), message), true);
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
-    else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
+    else if ((parts[place]?.statements.length ?? 0) > 0)
+      job.body = withFailedPart(job.body, place, message, codeOf(crash));
     else if (job.request.options.once.outbox !== undefined) fail(job, codeOf(crash), message);
     // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
     else settle(job, { type: "json", body: encodeErrors(new Map([[message, [...parts.keys()]]])), failure: null });
@@ -460,9 +461,9 @@ function codeOf(crash: SqliteCrash): string {
 }
 
 /** Marks the write at `place` as failed without running. If the batch has a time limit per write, the later writes are deferred. */
-function withFailedPart(batch: ParsedBody, place: number, fault: string): ParsedBody {
+function withFailedPart(batch: ParsedBody, place: number, fault: string, code: string): ParsedBody {
   const parts = present(batch.parts, "the body is a batch").map((part, at) => {
-    if (at === place) return { statements: [], fault, hasCrashed: true };
+    if (at === place) return { statements: [], fault, code, hasCrashed: true };
     return at > place && batch.partMsMax !== undefined ? { statements: [], fault: notBegun } : part;
   });
   return { ...batch, parts };

@@ -183,6 +183,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   erased: {},
   guests: {},
   workload: { to: nodeId("n2"), question: { type: "statements", db: "acme", byDatabase: true } },
+  rejection: { type: "retry", id: "1-0-0a1b2c3d", timeoutMs: 500 },
   lease: { step: "await", id: leaseId(2 ** 52), waitMs: 500 },
   identity: { name: "acme" },
   "node-state": { apiUrl: "http://h:1" },
@@ -223,6 +224,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   "use-databases": [{}],
   guests: [{}],
   workload: [{}],
+  rejection: [{ refusal: null }, { refusal: { type: "text", status: 409, code: "SQLITE_AUTH", message: "no" } }],
   lease: [{ ttlMs: 0 }, { ttlMs: 10_000 }],
   identity: [{ identity: null }, { identity: databaseIdentity(-(2 ** 47)) }],
   erased: [{ through: logIndex(9) }],
@@ -338,7 +340,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(43);
+  expect(names.length).toBe(44);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });
