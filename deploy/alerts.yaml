@@ -139,9 +139,47 @@ groups:
           summary: The receiver of -cdc-config is away or too slow.
           description: "/status?key=cdc of {{ $labels.instance }} has the reason."
 
+      # The records of absent guests and of tokens come from the leader, so these alerts outlast an election with keep_firing_for.
       - alert: QuoliteOutboxRejected
-        expr: quolite_guest_outbox_rejected > 0
+        expr: max by (job, token) (quolite_guest_outbox_rejected) > 0
+        keep_firing_for: 2m
         labels: { severity: warning }
         annotations:
           summary: "The guest {{ $labels.token }} keeps {{ $value }} writes that the hub has rejected."
-          description: "GET /outbox on the device has their errors. See docs/reference/outbox.md."
+          description: "GET /rejections on the hub has their errors. See docs/reference/outbox.md."
+
+      - alert: QuoliteOutboxStuck
+        expr: >-
+          max by (job, token) (quolite_guest_outbox_pending)
+          unless max by (job, token) (quolite_guest_outbox_pending) < max by (job, token) (quolite_guest_outbox_pending offset 5m)
+        for: 30m
+        keep_firing_for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The outbox of the guest {{ $labels.token }} doesn't drain, and has {{ $value }} writes."
+          description: GET /tokens says whether the device is connected, and GET /outbox on the device why its writes wait.
+
+      - alert: QuoliteGuestSilent
+        expr: time() - max by (job, token) (quolite_guest_last_seen_seconds) > 24 * 3600
+        for: 5m
+        keep_firing_for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The guest {{ $labels.token }} was last seen {{ $value | humanizeDuration }} ago."
+          description: The device is switched off, cut off or refused. If it is retired, withdraw its token.
+
+      - alert: QuoliteTokenExpires
+        expr: max by (job, token) (quolite_token_expiry_seconds) < time() + 7 * 24 * 3600
+        for: 1h
+        keep_firing_for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The token {{ $labels.token }} is valid only until {{ $value | humanizeTimestamp }}."
+          description: Prolong or withdraw it. See docs/security.md#changing-a-token.
+
+      - alert: QuoliteQuotaReached
+        expr: time() - max by (job, db) (quolite_quota_reached_seconds) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "A write to the database {{ $labels.db }} has failed because of its quota."
+          description: Delete rows, or raise its bytes_max. See docs/databases.md.

@@ -501,7 +501,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "server/monitoring": {
     modules: ["base", "ports", "config", "metrics", "metrics/otlp", "cluster/host"],
-    types: ["consensus/raft", "peers/wire", "service"],
+    types: ["server/tokens", "consensus/raft", "peers/wire", "service"],
   },
   "server/samples": { modules: ["server/handlers"], types: ["ports", "metrics", "cluster/host", "api/http"] },
   "server/leases": {
@@ -521,6 +521,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "server/tokens": {
     modules: [
+      "peers/transport",
       "base",
       "ports",
       "auth",

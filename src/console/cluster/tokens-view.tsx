@@ -11,10 +11,16 @@ interface Token extends Readonly<Record<"db" | "expires" | "subject", string | n
   readonly tables?: Readonly<Record<string, readonly string[]>>;
   readonly secret?: string;
   readonly invalid?: true;
+  readonly seen?: Seen;
+}
+
+interface Seen extends Readonly<Record<"outbox_pending" | "outbox_rejected", number | null>> {
+  readonly at: string;
+  readonly connected: boolean;
 }
 
 const pathOf = (name: string): string => `tokens/${encodeURIComponent(name)}`;
-const headings = ["Name", "Permissions", "Database", "Tables", "Expires", "Action"];
+const headings = ["Name", "Permissions", "Database", "Tables", "Expires", "Guest last seen", "Action"];
 const fields = {
   Name: { name: "name", required: true },
   Permissions: { name: "perms", required: true, defaultValue: "query, execute", list: "usual-perms" },
@@ -36,6 +42,11 @@ const ruleLine = ([table, actions]: readonly [string, readonly string[]]): VNode
     {table}: {actions.join(", ") || "no access"}
   </div>
 );
+
+function seenText({ at, connected, outbox_pending: pending, outbox_rejected: rejected }: Seen): string {
+  const when = connected ? "connected" : new Date(at).toLocaleString();
+  return [when, pending && `${pending} pending`, rejected && `${rejected} rejected`].filter(Boolean).join(", ");
+}
 
 /** Lists, creates and withdraws the cluster's tokens. */
 export function TokensView(): VNode {
@@ -110,13 +121,14 @@ export function TokensView(): VNode {
             </tr>
           </thead>
           <tbody>
-            {tokens.map(({ name, perms, db, tables, expires, subject, invalid }) => (
+            {tokens.map(({ name, perms, db, tables, expires, subject, invalid, seen }) => (
               <tr key={name}>
                 <td>{subject === null ? name : `${name} (${subject})`}</td>
                 <td>{invalid ? "invalid: not sealed with the cluster key" : perms.join(", ")}</td>
                 <td>{db ?? <span class="quiet">all</span>}</td>
                 <td>{tables === undefined ? <span class="quiet">all</span> : Object.entries(tables).map(ruleLine)}</td>
                 <td>{expires === null ? <span class="quiet">never</span> : new Date(expires).toLocaleString()}</td>
+                <td>{seen === undefined ? <span class="quiet">never</span> : seenText(seen)}</td>
                 <td>
                   <Button kind="link" label={`Withdraw ${name}`} onClick={() => start(() => withdraw(name))}>
                     Withdraw

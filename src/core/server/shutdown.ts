@@ -12,7 +12,7 @@
  */
 import { done, failed, messageOf, unreachable } from "../base/mod.ts";
 import type { FormationOutcome } from "../cluster/membership/mod.ts";
-import { delay } from "../ports/mod.ts";
+import { delay, unlessAborted, withTimeLimit } from "../ports/mod.ts";
 import type { EndPhase, NodeExit, NodeFailure } from "./node-life.ts";
 import type { NodeBase } from "./node-stages.ts";
 
@@ -42,6 +42,8 @@ const gracePeriods = {
 const lastResponsesMs = 200;
 /** How long a node that drains waits for a transaction that began meanwhile. */
 const lateWriterMsMax = 1_000;
+/** How long a node that drains tries to record when it has last seen its guests. */
+const sightingsMsMax = 1_000;
 const requestsPollMs = 20;
 
 interface StopPlan {
@@ -149,6 +151,8 @@ export class Shutdown {
     await stages.built?.services.requests.transactions.end(lateWriterMsMax);
     await queue.close(Math.min(queueMs, leftOf(totalMs)));
     await stages.forming?.outbox?.close();
+    const saving = stages.built?.guests?.saveSightings() ?? Promise.resolve();
+    await withTimeLimit(ports.timers, sightingsMsMax, (limit) => unlessAborted(limit, saving)).catch(() => undefined);
   }
 
   /** Closes everything but the host, whose threads end with the release. */

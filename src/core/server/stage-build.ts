@@ -56,7 +56,7 @@ export function build(base: NodeBase, input: BuildInput): Built {
     stopping: life.stopping,
     closing: life.closing,
   });
-  addGuestGauges(base.monitoring.registry, services.guests);
+  addGuestGauges(base.monitoring.registry, services, base.ports.clock);
   const built = { host, services, guests, directReads };
   if (threads !== "callerThread") releaseIdleMemory(base, built, sizes);
   return built;

@@ -69,7 +69,8 @@ test("any member lists the guests of all members, and a device that is switched 
   const errorsBefore = await errors();
   await Promise.all([device.kill(), replica.kill()]);
   await expect.poll(() => metricsOf(hub)).toContain("\nquolite_guests 0\n");
-  expect(await metricsOf(hub)).not.toContain('"till');
+  expect(await metricsOf(hub)).not.toContain('lag_entries{token="till');
+  await expect.poll(() => metricsOf(hub)).toContain('quolite_guest_last_seen_seconds{token="till"}');
   expect(await errors()).toEqual(errorsBefore);
   expect(await asAdmin(hub, "/nodes?guests&timeout=2s")).toMatchObject({
     n1: { guests: [] },

@@ -23,11 +23,18 @@ test("docs/reference/metrics.md lists every metric of /metrics, and the Grafana 
   // Only a follower has this metric.
   const contact =
     "| `quolite_raft_leader_contact_seconds` | On a follower: time since the last message from the leader |";
-  // `guest-operations.test.ts` compares those that only a node with guests has.
-  expect(listed?.filter((line) => !line.includes("quolite_guest"))).toEqual([...printed, contact].sort());
+  // `guest-operations.test.ts` compares those that only a node with guests, tokens and quotas has.
+  expect(listed?.filter((line) => !/quolite_(?:guest|token|quota)/.test(line))).toEqual([...printed, contact].sort());
 
   // Known labels: those printed, those that Prometheus adds, and those of series that a single node does not have.
-  const known = new Set(["instance", "le", "node", ...[...text.matchAll(/[{,](\w+)="/g)].map(([, label]) => label)]);
+  const known = new Set([
+    "instance",
+    "le",
+    "node",
+    "token",
+    "db",
+    ...[...text.matchAll(/[{,](\w+)="/g)].map(([, label]) => label),
+  ]);
   const { panels }: { panels: { targets?: { expr: string; legendFormat: string }[] }[] } = JSON.parse(dashboard);
   const queries = panels.flatMap(({ targets = [] }) => targets);
   expect(queries.length).toBeGreaterThan(20);

@@ -110,7 +110,11 @@ test("a rotation keeps a token's streams and keys, and new rules end what was op
   const change = async (body: object) =>
     JSON.parse(await (await callWith(admin, leader, "PATCH /tokens/app", body)).text());
   const insert = async (secret: string): Promise<string> => {
-    const headers = { authorization: `Bearer ${secret}`, "idempotency-key": "sale-1" };
+    const headers = {
+      authorization: `Bearer ${secret}`,
+      "content-type": "application/json",
+      "idempotency-key": "sale-1",
+    };
     const body = '["INSERT INTO sales DEFAULT VALUES"]';
     return (await fetch(`${node.url}/db/execute`, { method: "POST", headers, body })).text();
   };

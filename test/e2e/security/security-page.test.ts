@@ -43,6 +43,9 @@ test("the first commands of docs/security.md secure three nodes, and create, use
   const [tokens = ""] = under("Tokens");
   expect(await shell.run(adminFunction + local(tokens))).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
 
+  expect(await shell.run(local(under("Changing a token")[0] ?? ""))).toContain('"tables":{"orders":["read"]}');
+  expect(await shell.run(`${local(under("Rotating a secret")[0] ?? "")}\ncat reports.token`)).toMatch(/qlt_\w{32}/);
+
   const [allowed = "", refused = ""] = under("Limiting a token to tables");
   const answers = await shell.run(local(allowed));
   expect(answers).toMatch(/"rows_affected":1.*"values":\[\[21\.5\]\].*"rows_affected":1/s);

@@ -191,6 +191,10 @@ const administration: Members = {
       tables: tokenTables,
       secret: string,
       overlap_ends: described(string, "Present while an old secret still works: when the last one stops working."),
+      seen: described(
+        object({ at: string, connected: boolean, outbox_pending: count, outbox_rejected: count }),
+        "Present in the list once a guest has used the token: when it was last seen, and its last reported counts.",
+      ),
       invalid: described(boolean, "Present if no current cluster key has sealed this token."),
     },
   ),

@@ -10,13 +10,16 @@ const usage =
 /** The JSON of `tables` may contain spaces. */
 const wordPattern = /tables=\{(?:"(?:[^"\\]|\\.)*"|[^"}])*\}\S*|\S+/g;
 
-function lineOf({ name, perms, tables, db, expires, subject, overlap_ends, invalid }: TokenInfo): string {
+function lineOf({ name, perms, tables, db, expires, subject, overlap_ends, seen, invalid }: TokenInfo): string {
   const options = Object.entries({
     tables: tables === undefined ? null : JSON.stringify(tables),
     db,
     expires,
     subject,
     overlap_ends: overlap_ends ?? null,
+    seen: seen?.connected ? "now" : (seen?.at ?? null),
+    pending: seen?.outbox_pending || null,
+    rejected: seen?.outbox_rejected || null,
   }).flatMap((entry) => (entry[1] === null ? [] : entry.join("=")));
   return `${[name.padEnd(32), perms.join(), ...options, ...(invalid ? ["invalid"] : [])].join(" ")}\n`;
 }

@@ -3,7 +3,7 @@ import { type LogFields, logFields, memoryShare, nodeId, type Outcome, present }
 import { StopSwitch } from "../../base/streams/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { GuestConnection, type GuestPorts, type IncomingCall, type OutgoingReply } from "../../peers/transport/mod.ts";
-import type { CallName, GuestHello, GuestRefusal } from "../../peers/wire/mod.ts";
+import type { CallName, GuestHello, GuestRefusal, OutboxCounts } from "../../peers/wire/mod.ts";
 import {
   type Entropy,
   LimitedLog,
@@ -13,12 +13,14 @@ import {
   randomHex,
 } from "../../ports/mod.ts";
 import type { GuestCounts, GuestRow, LocalGuests } from "../../service/mod.ts";
+import type { Sighting } from "../../sql/request/mod.ts";
 import { decideAdmission, isTokenSecret, judgeAgain, notCurrent } from "./admission.ts";
 import { Feed, notNow } from "./feed.ts";
 import { type Guest, type GuestDatabase, GuestProgress } from "./guest.ts";
 import { type CallContext, GuestCalls, leaderShares } from "./guest-calls.ts";
 import { GuestMemory } from "./guest-memory.ts";
 import { BatchRoom, batchBytesMax } from "./outbox-batches.ts";
+import { Sightings } from "./sightings.ts";
 
 const guestsMax = 2_000;
 const memoryBytes = { most: 128 * 1024 * 1024, least: 16 * 1024 * 1024 } as const;
@@ -30,6 +32,9 @@ const silentChecksMax = 60;
 const outdatedChecksMax = 10;
 /** A node that is further behind its leader serves no guests. */
 const ageMsMax = 30_000;
+/** A guest whose outbox is empty reports nothing, so silence for this long means that it is. */
+const firstReportMsMax = 5_000;
+const unreported: OutboxCounts = { pending: 0, rejected: 0 };
 
 /** Looks up the cluster's tokens by the hashes of their secrets. */
 interface HubTokens {
@@ -37,6 +42,7 @@ interface HubTokens {
   findWithoutLag(hash: string): Recognition | Promise<Recognition>;
   findDatabase(hash: string): Promise<GuestDatabase | null>;
   catchUp(): Promise<boolean>;
+  readonly seen: { save(sightings: readonly Sighting[]): Promise<boolean> };
 }
 
 /** The parts of an open node that guests use. */
@@ -61,6 +67,7 @@ export class Guests implements LocalGuests {
   readonly #admitted = new Map<GuestConnection, Guest>();
   readonly #connectionLog: LimitedLog;
   readonly #refusalLog: LimitedLog;
+  readonly #sightings: Sightings;
   #refusals = 0;
   /** Null until the first guest is admitted. */
   #context: CallContext | null = null;
@@ -70,6 +77,11 @@ export class Guests implements LocalGuests {
     this.#options = options;
     this.#connectionLog = new LimitedLog("connections", options.log, options.ports.timers);
     this.#refusalLog = new LimitedLog("refusals", options.log, options.ports.timers);
+    this.#sightings = new Sightings({
+      ...options.ports,
+      connected: () => Array.from(this.#admitted, ([connection, guest]) => this.#sightingOf(connection, guest)),
+      save: async (sightings) => (await services.tokens?.seen.save(sightings)) === true,
+    });
     const bytesMax = memoryShare(options.config.memoryBytesMax, memoryBytes.most, memoryBytes.least);
     this.#memory = new GuestMemory(bytesMax, () => this.#context?.feed.wake());
   }
@@ -117,6 +129,20 @@ export class Guests implements LocalGuests {
     return rows.sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
+  /** Call when the node stops. */
+  saveSightings(): Promise<void> {
+    return this.#sightings.flush();
+  }
+
+  #sightingOf({ receivedAtMs }: GuestConnection, { token, secretHash, outbox, connectedMs }: Guest): Sighting {
+    const { clock } = this.#options.ports;
+    const nowMs = clock.nowMs();
+    const atMs = Math.round(nowMs - (clock.monotonicMs() - receivedAtMs));
+    const isKnown = outbox !== unreported || nowMs - connectedMs >= firstReportMsMax;
+    const { pending, rejected } = isKnown ? outbox : { pending: null, rejected: null };
+    return { name: token, hash: secretHash, atMs, pending, rejected };
+  }
+
   get #isCurrent(): boolean {
     const { isOpen, cluster, copy } = this.#services.host;
     return isOpen && cluster.leader !== null && (copy.age.ms ?? ageMsMax) < ageMsMax;
@@ -158,7 +184,7 @@ export class Guests implements LocalGuests {
       connectedMs: clock.nowMs(),
       gone: new StopSwitch(),
       progress: new GuestProgress(),
-      outbox: { pending: 0, rejected: 0 },
+      outbox: unreported,
     });
   }
 
@@ -173,6 +199,7 @@ export class Guests implements LocalGuests {
     this.#context ??= this.#createContext();
     const calls = new GuestCalls(this.#context, guest);
     this.#admitted.set(connection, guest);
+    this.#sightings.arrived();
     const welcome = { name: guest.name, database: guest.database?.identity ?? null };
     connection.admit(welcome, {
       refusalOf: (name, bodyBytes) => this.#refusalOfBody(name, bodyBytes),
@@ -262,6 +289,7 @@ export class Guests implements LocalGuests {
     const guest = this.#admitted.get(connection);
     if (guest === undefined) return;
     this.#admitted.delete(connection);
+    this.#sightings.left(this.#sightingOf(connection, guest));
     guest.gone.stop();
     this.#context?.feed.left(guest);
     this.#connectionLog.add(guest.token, `${guest.name} disconnected: ${reason}`);

@@ -8,7 +8,7 @@ import { loggedUserOf, type NodeCredentials, Revocations } from "../../auth/mod.
 import { type Term, unreachable } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { NodeEvent, ReadConsistency } from "../../consensus/node/mod.ts";
-import { type Clock, LimitedLog, type Logger } from "../../ports/mod.ts";
+import type { Clock, Logger } from "../../ports/mod.ts";
 import { housekeeper } from "../../service/mod.ts";
 import { type StatementReport, StatementTable } from "../../sql/statistics/mod.ts";
 import type { CancelTokenPool, OverlaySource, ReaderPool, ShortReads } from "../../storage/threads/mod.ts";
@@ -31,6 +31,7 @@ import {
 import { type TransactionOperations, Transactions } from "../transactions/mod.ts";
 import type { RequestEffect, RequestEffects, RequestsHost } from "./host-interface.ts";
 import { PendingCommits } from "./pending-commits.ts";
+import { QuotaRefusals } from "./quota-refusals.ts";
 import { RequestTable } from "./request-table.ts";
 
 /** The features that requests report to. They run their own SQL as requests, so they are built later. */
@@ -72,7 +73,7 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
   readonly #host: RequestsHost;
   readonly #clock: Clock;
   readonly #log: Logger;
-  readonly #quotaLog: LimitedLog;
+  readonly quotaRefusals: QuotaRefusals;
   readonly #table: RequestTable;
   readonly #commits: PendingCommits;
   readonly #applyTimeoutMs: number;
@@ -93,7 +94,7 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
     this.servedBy = config.httpAdvertised.text;
     this.#clock = ports.clock;
     this.#log = log;
-    this.#quotaLog = new LimitedLog("quotas", log, timers);
+    this.quotaRefusals = new QuotaRefusals(log, ports);
     this.#applyTimeoutMs = config.applyTimeoutMs;
     this.#logBytesMax = sizes.logBytesMax;
     this.cancelTokens = options.cancelTokens;
@@ -240,11 +241,9 @@ export class NodeRequests implements RequestEffects, ForwardingHost {
       case "note":
         this.statementLog.noted(report.request === null ? undefined : this.#table.get(report.request), report.note);
         break;
-      case "quota": {
-        const problem = `database ${report.database} has reached its quota of ${report.bytesMax} bytes, so a write failed`;
-        this.#quotaLog.add(report.database, `${problem}; delete rows or raise its bytes_max`);
+      case "quota":
+        this.quotaRefusals.add(report.database, report.bytesMax);
         break;
-      }
       default:
         unreachable(report);
     }

@@ -118,7 +118,7 @@ export class Monitoring {
   /** Updates the counters, and the sizes of the files. Measuring those starts the background thread and its deferred writes. */
   async measure(): Promise<void> {
     await this.count();
-    await this.host?.sizes.current();
+    await Promise.all([this.host?.sizes.current(), this.#node.open()?.tokens?.gauges.measure()]);
   }
 
   /** Updates the counters that are kept elsewhere, without touching the disk. */

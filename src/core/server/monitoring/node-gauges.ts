@@ -3,7 +3,11 @@ import type { Metrics, Reading, Registry, Sample } from "../../metrics/mod.ts";
 
 export interface OpenNode {
   readonly host: NodeHost;
-  readonly requests: { readonly inFlight: number };
+  readonly requests: {
+    readonly inFlight: number;
+    readonly quotaRefusals: { readonly recent: readonly (readonly [database: string, timeMs: number])[] };
+  };
+  readonly tokens: { readonly gauges: { measure(): Promise<void> } } | null;
 }
 
 /** Registers metrics for values that the node keeps anyway, read at scrape time. `node` returns null until the store is open. */
@@ -26,6 +30,14 @@ export function addNodeGauges(
     });
 
   registry.gauge("quolite_store_open", "1 once the node accepts requests", () => (host() === null ? 0 : 1));
+  registry.gauge(
+    "quolite_quota_reached_seconds",
+    "When a write last failed at a named database's bytes_max, in Unix time, by database",
+    () => {
+      const recent = node()?.requests.quotaRefusals.recent ?? [];
+      return recent.length === 0 ? null : recent.map(([db, timeMs]) => ({ labels: { db }, value: timeMs / 1000 }));
+    },
+  );
   addRequests();
   addTransactions();
   addLeases();

@@ -11,6 +11,7 @@ export const ownTableContents: ReadonlyMap<string, string> = new Map([
   ["sqlite_pages", namedDatabases],
   ["sqlite_sweeps", namedDatabases],
   ["sqlite_tokens", "the cluster's tokens"],
+  ["sqlite_seen", "the times at which guests were last seen"],
   ["sqlite_requests", "the idempotency keys"],
 ]);
 
@@ -32,6 +33,9 @@ export const ownTables = {
   /** `time` is in Unix seconds. `answer` is NULL if it was too long or, with `size` 0, withheld. It is an LZ4 block if it is shorter than `size`. */
   sqlite_requests: `CREATE TABLE sqlite_requests(key BLOB PRIMARY KEY, seq INTEGER, digest INTEGER, time INTEGER,
   failed INTEGER, size INTEGER, answer BLOB) WITHOUT ROWID`,
+  /** The last `Sighting` of each token that a guest has used. `at` is in Unix ms. The counts are NULL until the guest has reported them. */
+  sqlite_seen:
+    "CREATE TABLE sqlite_seen(name TEXT PRIMARY KEY, at INTEGER, pending INTEGER, rejected INTEGER) WITHOUT ROWID",
   /** See `TokenRow`. In the row whose name is empty, `seal` is the epoch: a random number that changes whenever a token changes or ends. */
   sqlite_tokens: `CREATE TABLE sqlite_tokens(name TEXT PRIMARY KEY, hash TEXT UNIQUE, db TEXT, perms TEXT, expires INTEGER,
   subject TEXT, seal TEXT, UNIQUE(db, name)) WITHOUT ROWID`,

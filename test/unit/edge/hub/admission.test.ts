@@ -39,7 +39,11 @@ test.each<[string, Partial<AdmissionFacts>, RegExp]>([
   ["a bound token whose database was not found", { ...bound, database: null }, /^unavailable/],
   ["a rename during the admission", { ...bound, database: { ...database, name: "other" } }, /^unavailable/],
   ["other permissions", { token: tokenWith("query", "backup", "join") }, /^refused.*lacks/],
-  ["a missing ability", { hello: { ...hello, abilities: abilities.slice(0, -1) } }, /^refused.*v1.0.0 is too old/],
+  [
+    "a missing ability",
+    { hello: { ...hello, abilities: abilities.filter((name) => name !== "database-guests") } },
+    /^refused.*v1.0.0 is too old/,
+  ],
   ["a fifth device", { guestsOfToken: 4 }, /^refused.*4 devices/],
   ["a full node", { guests: 10 }, /^refused.*maximum of 10/],
 ])("admission with %s", (_, facts, expected) => {
