@@ -19,6 +19,7 @@ export const tokenFile = "hub.token";
 const hubFlags = ["-cluster-key=cluster.key", `-memory-max=${200 << 20}`, `-tx-idle-max=${transactionIdleMs}ms`];
 
 export type Nodes = readonly [SimulatedNode, ...SimulatedNode[]];
+type SavedToken = Readonly<Record<"name" | "secret", string>>;
 type Extras = Partial<Pick<HttpRequest, "method" | "headers">>;
 
 export const isSuccess = (reply: HttpReply): boolean =>
@@ -111,9 +112,17 @@ export class Fleet {
   }
 
   /** Creates a token, and saves its secret where the device looks for it. */
-  async giveToken({ disk }: SimulatedNode, name: string, terms: object = {}): Promise<void> {
-    disk.put(tokenFile, Buffer.from(await this.createToken(name, terms)));
+  async giveToken(device: SimulatedNode, name: string, terms: object = {}): Promise<void> {
+    this.saveToken(device, { name, secret: await this.createToken(name, terms) });
+  }
+
+  saveToken({ disk }: SimulatedNode, token: SavedToken): void {
+    disk.put(tokenFile, Buffer.from(JSON.stringify(token)));
     disk.setModified(tokenFile, this.sim.nowMs);
+  }
+
+  tokenOf({ disk }: SimulatedNode): SavedToken {
+    return JSON.parse(Buffer.from(disk.bytes(tokenFile)).toString());
   }
 
   /** Sends the leader a request that must succeed. */
