@@ -42,7 +42,7 @@ export class HubCalls {
         head,
         joinNotedBatch(writes.map(noteOf), writes.map(bodyOf)),
       );
-      if (result.type !== "failed" || !isUnknownCall(result.error)) return deliveryOf(result);
+      if (result.type !== "failed" || result.error.type !== "unsupported") return deliveryOf(result);
       this.#plainUntilMs.set(route, clock.monotonicMs() + plainMs);
     }
     const keptAt = writes.findIndex(({ note }) => note.isKeptAtHub);
@@ -63,9 +63,6 @@ export class HubCalls {
     return connection.call(name, { ...head, isCompressed }, options);
   }
 }
-
-const isUnknownCall = (error: CallError): boolean =>
-  error.type === "unsupported" || (error.type === "refused" && error.message.startsWith("a guest can't do this"));
 
 /** A damaged write keeps its position as an empty one, which runs nothing. */
 const bodyOf = ({ state, body }: PendingWrite): Uint8Array => (state === "damaged" ? new Uint8Array(0) : body);
