@@ -14,6 +14,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "memory",
     "ordinary-day",
     "outbox",
+    "outbox-view",
     "scan",
     "sweep",
     "tenant-guests",

@@ -355,7 +355,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cluster/identity": { modules: ["base", "ports", "consensus/raft", "cluster/replication"], types: ["config"] },
   "cluster/copy": {
-    modules: ["storage/log", "base", "ports", "consensus/raft", "storage/work", "cluster/identity"],
+    modules: ["storage/log", "base", "base/streams", "ports", "consensus/raft", "storage/work", "cluster/identity"],
     types: ["config", "consensus/node", "peers/transport", "storage/files", "storage/threads", "cluster/replication"],
   },
   "cluster/host": {
@@ -418,6 +418,24 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/results",
     ],
     types: ["cluster/host", "cluster/membership"],
+  },
+  "edge/marks": {
+    modules: [
+      "base",
+      "base/streams",
+      "ports",
+      "auth",
+      "sql/results",
+      "sql/request",
+      "storage/work",
+      "requests/local",
+      "service",
+    ],
+    types: ["peers/wire", "cluster/host", "cluster/replication"],
+  },
+  "edge/view": {
+    modules: ["base", "base/streams", "auth", "sql/kinds", "sql/results", "sql/request", "storage/work", "service"],
+    types: ["ports", "storage/threads", "cluster/host", "edge/marks"],
   },
   "edge/outbox": {
     modules: ["base", "base/streams", "ports", "sql/words", "sql/results", "sql/request", "peers/wire", "edge/device"],
@@ -651,7 +669,9 @@ export const table: Readonly<Record<string, Module>> = {
       "server/serving",
       "edge/hub",
       "edge/device",
+      "edge/marks",
       "edge/outbox",
+      "edge/view",
       "server/tls",
       "service",
     ],

@@ -263,4 +263,6 @@ export interface HubConfig {
   readonly tokenFile: string;
   /** Null: the system's authorities. */
   readonly caFile: string | null;
+  /** Whether reads see the pending writes of the outbox. */
+  readonly showsOutbox: boolean;
 }

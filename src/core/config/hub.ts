@@ -29,7 +29,7 @@ export function hubOf(
 ): Outcome<HubConfig | null> {
   // An unset shell variable must not turn a guest into a database of its own.
   if (!given.has("hub")) {
-    const stray = (["hub-token", "hub-ca-cert"] as const).find((name) => given.has(name));
+    const stray = (["hub-token", "hub-ca-cert", "outbox-visible"] as const).find((name) => given.has(name));
     return stray === undefined ? done(null) : failed(`-${stray} needs -hub`);
   }
   const urls = webSocketUrlsOf(values.hub);
@@ -41,8 +41,13 @@ export function hubOf(
     return failed("-hub-ca-cert needs a -hub with wss:// or https://");
   const conflict = memberFlags.find((name) => values[name] !== optionTable[name].initial);
   if (conflict !== undefined) return failed(`-${conflict} is for members of a cluster, so it can't be used with -hub`);
+  const showsOutbox = values["outbox-visible"];
+  if (showsOutbox && values["http-threads"] !== 0n)
+    return failed(
+      "-http-threads can't be used with -outbox-visible, because those threads would not see pending writes",
+    );
   const error = httpError(values, httpAddress);
-  return error === null ? done({ urls: urls.value, tokenFile, caFile: caFile || null }) : failed(error);
+  return error === null ? done({ urls: urls.value, tokenFile, caFile: caFile || null, showsOutbox }) : failed(error);
 }
 
 /** Returns why the HTTP port can't be secured like this without a cluster key, or null. */

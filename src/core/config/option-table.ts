@@ -187,6 +187,9 @@ const cluster = {
   "hub-ca-cert": string("", "FILE", "PEM file of the CA certificates that verify -hub, instead of the system's.", {
     ours: true,
   }),
+  "outbox-visible": bool(false, "On a guest, let reads of its copy see the pending writes of its outbox.", {
+    ours: true,
+  }),
   "raft-reap-node-timeout": duration(0n, "Time before the leader removes an unreachable voter; disabled by default."),
   "raft-reap-read-only-node-timeout": duration(
     0n,

@@ -108,6 +108,8 @@ export interface NodeOptions {
   readonly hubToken?: string | (() => string | PromiseLike<string>) | undefined;
   /** `-hub-ca-cert`: PEM file of the CA certificates that verify -hub, instead of the system's. */
   readonly hubCaCert?: string | undefined;
+  /** `-outbox-visible`: On a guest, let reads of its copy see the pending writes of its outbox. */
+  readonly outboxVisible?: boolean | undefined;
   /** `-raft-reap-node-timeout`: Time before the leader removes an unreachable voter; disabled by default. */
   readonly raftReapNodeTimeout?: string | undefined;
   /** `-raft-reap-read-only-node-timeout`: Time before the leader removes an unreachable read replica; disabled by default. */
@@ -198,7 +200,7 @@ export interface NodeOptions {
   readonly restoreAt?: string | undefined;
   /** `-backup-recipients`: Encrypt -replicate and -auto-backup for the age public keys in this file. */
   readonly backupRecipients?: string | undefined;
-  /** `-backup-identity`: File with age private keys for -restore-from and -auto-restore. Can be repeated. */
+  /** `-backup-identity`: File with age private keys for -restore-from, -auto-restore and copies of a database's past. Can be repeated. */
   readonly backupIdentity?: string | undefined;
   /** `-cdc-config`: Destination for change data capture, which sends every row change. */
   readonly cdcConfig?: string | undefined;

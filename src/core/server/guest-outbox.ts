@@ -1,48 +1,67 @@
 import { hashForOutbox } from "../auth/mod.ts";
 import { dataPaths, done, failed, type Hasher, type Outcome } from "../base/mod.ts";
 import type { HubNetwork } from "../edge/device/mod.ts";
+import { CopyReads, LostWrites } from "../edge/marks/mod.ts";
 import type { Outbox } from "../edge/outbox/mod.ts";
 import type { OutboxTarget } from "../peers/wire/mod.ts";
-import { ThreadFiles } from "../ports/mod.ts";
-import {
-  housekeeper,
-  internalOptions,
-  type OutboxCall,
-  type OutboxReply,
-  OwnSql,
-  oneDatabaseRefusals,
-} from "../service/mod.ts";
-import { noSuchDatabase, type SettledWrite, settledWriteOf, settledWritesQuery } from "../sql/request/mod.ts";
-import { optionsOf, refusal, type TextReply, unavailable } from "../sql/results/mod.ts";
+import { type AsyncFiles, ThreadFiles } from "../ports/mod.ts";
+import { type OutboxCall, type OutboxReply, oneDatabaseRefusals } from "../service/mod.ts";
+import { noSuchDatabase, type SettledWrite } from "../sql/request/mod.ts";
+import { refusal, type TextReply, unavailable } from "../sql/results/mod.ts";
+import { GuestView } from "./guest-view.ts";
 import type { Built, NodeBase } from "./node-stages.ts";
 
 /** A till adds a write every few minutes, and should not wait for a thread to start each time. */
 const threadIdleMs = 3_600_000;
-const lookUpMsMax = 5_000;
 const noTarget = unavailable("this guest has to reach its hub first, to learn which database its writes are for");
 
-/** Connects an outbox to the rest of a guest. A guest that has never used its outbox loads no code and starts no thread for it. */
+/** Connects an outbox to the rest of a guest. A guest that has never used its outbox starts no thread for it. */
 export class GuestOutbox {
   readonly #base: NodeBase;
   readonly #built: Built;
   readonly #network: HubNetwork;
   readonly #hasher: Hasher;
+  readonly #files: AsyncFiles;
+  readonly #reads: CopyReads;
+  readonly #losses: LostWrites;
+  readonly #view: GuestView;
   #outbox: Promise<Outbox> | null = null;
 
   constructor(base: NodeBase, built: Built, network: HubNetwork, hasher: Hasher) {
+    const { config, ports, log, life } = base;
+    const { host, services } = built;
     this.#base = base;
     this.#built = built;
     this.#network = network;
     this.#hasher = hasher;
-    if (base.ports.files.list(this.#dir).length > 0) this.#open().catch(base.life.breakOff);
+    this.#files = new ThreadFiles(ports, threadIdleMs).files;
+    this.#reads = new CopyReads(services.local, base.service);
+    this.#losses = new LostWrites({
+      host,
+      reads: this.#reads,
+      dataDir: config.dataDir,
+      ports,
+      files: this.#files,
+      locate: (target) => this.#locate(target),
+      log: (text) => log.log("outbox", text),
+      failed: life.breakOff,
+    });
+    host.copy.lossProblem = () => this.#losses.problem;
+    const hasFiles = ports.files.list(this.#dir).length > 0;
+    this.#view = new GuestView(base, built, this.#reads, hasFiles);
+    if (hasFiles) this.#open().catch(life.breakOff);
   }
 
   async outbox(call: OutboxCall): Promise<OutboxReply> {
-    return (await this.#open()).serve(call);
+    return this.#view.serve(call, await this.#open());
+  }
+
+  ready(): Promise<void> {
+    return this.#view.ready();
   }
 
   async close(): Promise<void> {
-    await (await this.#outbox)?.close();
+    await Promise.all([this.#view.close(), this.#losses.close(), (await this.#outbox)?.close()]);
   }
 
   get #dir(): string {
@@ -58,9 +77,9 @@ export class GuestOutbox {
     const { Outbox } = await import("../edge/outbox/mod.ts");
     const { ports, log, life } = this.#base;
     const { host } = this.#built;
-    const outbox = new Outbox({
+    const outbox: Outbox = new Outbox({
       dir: this.#dir,
-      files: new ThreadFiles(ports, threadIdleMs).files,
+      files: this.#files,
       ports,
       hasher: this.#hasher,
       log,
@@ -71,6 +90,9 @@ export class GuestOutbox {
         isMisfit: () => host.copy.misfit !== null,
         locate: (target) => this.#locate(target),
       },
+      losses: this.#losses,
+      keepsSettled: this.#view.isVisible,
+      changed: () => this.#view.changed(outbox),
       copy: {
         version: () => host.node.commitIndex,
         settledWrites: (target, secrets) => this.#settledWrites(target, secrets),
@@ -104,12 +126,9 @@ export class GuestOutbox {
     const located = await this.#locate(target);
     const choice = located.type === "named" ? { database: located.name } : {};
     const secretOf = new Map(secrets.map((secret) => [hashForOutbox("file", secret), secret]));
-    const rows = await new OwnSql(this.#base.service, housekeeper).query<readonly unknown[]>(
-      settledWritesQuery([...secretOf.keys()]),
-      internalOptions("none", optionsOf(choice), lookUpMsMax),
-    );
-    if (!rows.ok) return "code" in rows.error && rows.error.code === "NO_SUCH_DATABASE" ? [] : null;
-    return rows.value.map(settledWriteOf).map((write) => ({ ...write, file: secretOf.get(write.file) ?? "" }));
+    const found = await this.#reads.settledWrites([...secretOf.keys()], choice);
+    if (!found.ok) return null;
+    return found.value.map((write) => ({ ...write, file: secretOf.get(write.file) ?? "" }));
   }
 
   async #locate(target: OutboxTarget): Promise<OutboxTarget> {

@@ -93,7 +93,11 @@ interface Following {
   readonly outbox: Outbox;
 }
 
-type Outbox = Pick<Service, "outbox"> & { close(): Promise<void> };
+type Outbox = Pick<Service, "outbox"> & {
+  /** Resolves once reads need not wait for the view of pending writes. */
+  ready(): Promise<void>;
+  close(): Promise<void>;
+};
 
 export interface Prepared extends PeerAccess {
   /** SQLite's WASM module, which loads during the next stages. */

@@ -22,9 +22,12 @@ export function form(base: NodeBase, prepared: Prepared, opened: Opened, built: 
   prepared.joinAddresses.report?.(host.cluster, life.stopping).catch(life.breakOff);
   openQueue(base, prepared, services);
   const download = base.backups.prepare(host, services.local, life.stopping);
-  const outcome: Forming["outcome"] = download.then((end) =>
-    end.ok ? search.run() : { type: "failed", reason: end.error },
-  );
+  const outcome: Forming["outcome"] = download.then(async (end) => {
+    if (!end.ok) return { type: "failed", reason: end.error };
+    const found = await search.run();
+    if (found.type === "formed") await outbox?.ready();
+    return found;
+  });
   return { search, outbox, download, outcome };
 }
 

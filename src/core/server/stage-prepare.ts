@@ -6,7 +6,6 @@ import { type HubConfig, readNamedFile } from "../config/mod.ts";
 import { HubCredentials, HubFollower, HubNetwork } from "../edge/device/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
 import type { QueryLogSettings } from "../sql/statistics/mod.ts";
-import { GuestOutbox } from "./guest-outbox.ts";
 import { isMarkedSecured } from "./missing-key.ts";
 import type { NodeBase, PeerAccess, Prepared } from "./node-stages.ts";
 import { exposureOf, type PeerSecurity, securePeers } from "./peer-security.ts";
@@ -107,6 +106,7 @@ async function memberNetwork(base: NodeBase, hasher: Hasher, security: PeerSecur
 
 async function prepareGuest(base: NodeBase, hub: HubConfig, hasher: Hasher): Promise<Outcome<PeerAccess>> {
   const { ports, log, life } = base;
+  const { GuestOutbox } = await import("./guest-outbox.ts");
   const network = new HubNetwork();
   const followHub: PeerAccess["followHub"] = (built, { ownerId }) => {
     const { host } = built;

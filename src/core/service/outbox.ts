@@ -22,7 +22,7 @@ export type OutboxCall =
   | { readonly type: "forget" | "resend"; readonly id: string | null }
   /** Resends a rejected write with other statements. */
   | (WriteBody & { readonly type: "replace"; readonly id: string })
-  | { readonly type: "reject-held" };
+  | { readonly type: "reject-held" | "forget-lost" };
 
 export type WriteState = "pending" | "rejected";
 

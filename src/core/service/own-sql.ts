@@ -92,7 +92,9 @@ export class OwnSql {
     if (!answer.ok) return answer;
     const { rows, values = [], error } = answer.value.body.results[0] ?? {};
     const failure = error === undefined ? null : statementFailure(0, error);
-    return failure === null || failure.missingTable?.startsWith("sqlite_") ? done(rows ?? values) : failed(failure);
+    return failure === null || /^(?:main\.)?sqlite_/.test(failure.missingTable ?? "")
+      ? done(rows ?? values)
+      : failed(failure);
   }
 
   /** Runs one write, or a JSON array of them that is already encoded. Fails with the first statement that does. */

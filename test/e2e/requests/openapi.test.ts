@@ -228,7 +228,8 @@ async function runOutbox(api: DescribedClient, hubUrl: string): Promise<void> {
   await api.call("getOutbox", `after=${path}&limit=1`, { url });
   for (const status of [200, 404]) await api.call("resendRejected", "", { url, path, status });
   await api.call("forgetRejected", "", { url, path: await rejectedId() });
-  for (const id of ["resendAllRejected", "forgetAllRejected", "rejectHeld"]) await api.call(id, "", { url });
+  for (const id of ["resendAllRejected", "forgetAllRejected", "rejectHeld", "forgetLost"])
+    await api.call(id, "", { url });
   await guest.kill();
 }
 

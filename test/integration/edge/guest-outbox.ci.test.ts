@@ -146,7 +146,7 @@ test("a database that is full or gone holds only its own writes, and a renamed o
   expect(await hub.database("full").query("SELECT length(x) AS n FROM t")).toEqual([{ n: 2 }, { n: 99_000 }]);
 });
 
-test("the outbox outlasts a copy that is replaced, and logs what a restored hub has lost", async () => {
+test("the outbox outlasts a copy that is replaced, and reports what a restored hub has lost", async () => {
   const { fleet, hub } = await EmbeddedFleet.start();
   await hub.close();
   fleet.copy("hub", "backup");
@@ -160,7 +160,7 @@ test("the outbox outlasts a copy that is replaced, and logs what a restored hub 
   const restored = await fleet.hub("backup");
   await shows(guest, "old kept");
   expect(await rowsOf(restored)).toBe("old kept");
-  expect(fleet.lines.join("\n")).toContain("may lack 1 writes");
+  await expect.poll(async () => (await guest.outbox.status()).problem).toMatch(/may lack 1 write .*replaced\.sqlite/);
 });
 
 test("a write that is damaged on the device is reported, and the others arrive even while the copy heals", async () => {

@@ -14,6 +14,7 @@ import { type DeviceStage, damageLastBlock, drainWithoutRoom, resendFromImage } 
 import { forgeMarks } from "./forged-marks.ts";
 import { Ledger, type SettledDevice, type Shop, shopSql } from "./ledger.ts";
 import { Till, type TillImage } from "./till.ts";
+import { checkSettledView, checkView, isVisible, takeLoss, visibleFlag } from "./view-checks.ts";
 
 const episodeCount = 6;
 const rowsSql =
@@ -28,11 +29,14 @@ export class OutboxRun extends FleetRun {
   /** The databases that exist. */
   #shops: Shop[] = [{ name: null }];
   #nameCount = 0;
+  #wasHubRestored = false;
 
   constructor(sim: Simulation, inspector: Inspector) {
     super("outbox", sim, inspector, ["outbox", "outbox", "rejected"]);
     this.#embedded = new Embedded(sim);
     this.#tills = this.fleet.guests.map((node) => new Till(node, this.fleet, this.#embedded));
+    if (sim.rng("view").chance(0.5))
+      for (const { node } of this.#tills) node.moreFlags = [...node.moreFlags, visibleFlag];
   }
 
   override get operations(): number {
@@ -115,7 +119,7 @@ export class OutboxRun extends FleetRun {
   // Clients
 
   #add(till: Till): Promise<void> {
-    const shop = till.only ?? this.anyOf(this.#shops);
+    const shop = till.only ?? this.anyOf(this.#shops.filter(({ name }) => name === null || !isVisible(till)));
     const write = this.#ledger.create(shop, this.rng.pick(["sound", "sound", "sound", "sound", "picky", "doomed"]));
     return till.add(write, till.only === null ? shop.name : null);
   }
@@ -133,7 +137,11 @@ export class OutboxRun extends FleetRun {
       await Promise.all(Array.from({ length: this.rng.pick([1, 1, 2, 3]) }, () => this.#add(till)));
       await this.faults.pause(1500);
     });
-    return this.fleet.during(work, [...steps, ...otherSteps]);
+    const reads = this.#tills.filter(isVisible).map((till) => async () => {
+      await checkView(this.fleet, till);
+      await this.faults.pause(500);
+    });
+    return this.fleet.during(work, [...steps, ...reads, ...otherSteps]);
   }
 
   /** Also resends and forgets. This doesn't go with images of a device, because one could resend a write that the other has forgotten. */
@@ -264,22 +272,45 @@ export class OutboxRun extends FleetRun {
     await clone.forgetAll();
   }
 
-  /** The hub loses the writes of these databases that it gets from now on, except those whose answers no device hears. */
-  async #addInVain(isAffected: (shop: Shop) => boolean): Promise<void> {
+  /**
+   * The hub loses the writes of these databases that it gets from now on, except those whose answers no device hears.
+   * Resolves to the devices that have certainly had such a write confirmed.
+   */
+  async #addInVain(isAffected: (shop: Shop) => boolean): Promise<readonly Till[]> {
+    this.#wasHubRestored = true;
     await this.#addForAWhile();
+    const losers: Till[] = [];
+    for (const till of this.#tills) if (await this.#confirmOne(till, isAffected)) losers.push(till);
     for (const till of this.#tills) this.faults.blockAnswers(till.node);
     this.#ledger.excuseOpenWrites(isAffected);
     await this.#addForAWhile();
     for (const { node } of this.#tills) this.fleet.network.forgetConnections(node.name);
+    return losers;
+  }
+
+  /** Resolves to whether the hub has confirmed another write to this device, in one of these databases. */
+  async #confirmOne(till: Till, isAffected: (shop: Shop) => boolean): Promise<boolean> {
+    const shop = till.only ?? present(this.#shops[0], "the default database is first");
+    if (!isAffected(shop)) return false;
+    await till.add(this.#ledger.create(shop, "sound"), null);
+    const reply = await this.fleet.send(till.node, "/outbox/flush?timeout=15s", null, { method: "POST" });
+    return reply.type === "answer" && reply.status === 200;
+  }
+
+  async #expectLosses(losers: readonly Till[]): Promise<void> {
+    for (const till of losers) await this.fleet.until("a device reports lost writes", () => takeLoss(this.fleet, till));
+    for (const { node } of losers)
+      check(node.disk.exists(`${node.dir}/replaced.sqlite`), "a device saves the copy with lost writes", node.name);
   }
 
   async #restoreDisks(): Promise<void> {
     await this.#addForAWhile();
     const restoreHub = this.faults.imageHub();
-    await this.#addInVain(() => true);
+    const losers = await this.#addInVain(() => true);
     restoreHub();
     this.fleet.network.heal();
     await this.#addForAWhile();
+    await this.#expectLosses(losers);
   }
 
   /** A backup of the default database includes the named ones. */
@@ -287,10 +318,11 @@ export class OutboxRun extends FleetRun {
     const loaded = this.anyOf(this.#shops);
     await this.#addForAWhile();
     const backup = await this.fleet.backUp(choiceOf(loaded));
-    await this.#addInVain((shop) => loaded.name === null || shop === loaded);
+    const losers = await this.#addInVain((shop) => loaded.name === null || shop === loaded);
     await this.fleet.atHub(`/db/load?${choiceOf(loaded)}`, backup);
     this.fleet.network.heal();
     await this.#addForAWhile();
+    await this.#expectLosses(losers);
   }
 
   async #renameTo(shop: Shop, name: string | null): Promise<void> {
@@ -418,6 +450,15 @@ export class OutboxRun extends FleetRun {
       sales.set(shop, numbers);
     }
     this.#ledger.audit(sales, devices);
+    for (const till of this.#tills) await this.#checkOwnWrites(till, sales);
     return devices;
+  }
+
+  async #checkOwnWrites(till: Till, sales: ReadonlyMap<Shop, readonly number[]>): Promise<void> {
+    const { fleet } = this;
+    const atHub = sales.get(till.only ?? present(this.#shops[0], "the default database is first"));
+    if (isVisible(till) && atHub !== undefined) await checkSettledView(fleet, till, atHub);
+    const isReported = await takeLoss(fleet, till);
+    check(!isReported || this.#wasHubRestored, "only a restored hub is said to have lost writes", till.node.name);
   }
 }

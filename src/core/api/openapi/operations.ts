@@ -248,6 +248,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     }),
     "DELETE /outbox/rejected/*": op("forgetRejected", "Forget a rejected write", writeCount, ofOutbox("id.outbox")),
     "DELETE /outbox/held": op("rejectHeld", "Reject the writes whose database the hub lacks", writeCount, ofOutbox()),
+    "DELETE /outbox/lost": op("forgetLost", "Clear the report of writes that the hub has lost", writeCount, ofOutbox()),
   },
   files: {
     "POST /db/import": op("importFile", "Store a CSV, TSV, NDJSON or Excel file in a table", json("Import"), {

@@ -4,7 +4,7 @@
  * It never deletes data itself, because other threads use the files. It leaves a mark in the data directory and has the node restarted,
  * and the next start acts on that mark (`startup.ts`). A crash at any point thus leaves either the old copy, or a mark that finishes the work.
  */
-import { type DatabaseIdentity, messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
+import { type DatabaseIdentity, type LogIndex, messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { EntryId, Message } from "../../consensus/raft/mod.ts";
 import { isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
@@ -47,7 +47,7 @@ import {
   ReplicaRecord,
   unlessFileError,
 } from "./replica-record.ts";
-import { hasSurvivorCopy, saveDatabase } from "./saved-copies.ts";
+import { hasSurvivorCopy, saveDatabase, savedCopyRules } from "./saved-copies.ts";
 
 export interface CopyKeeperOptions {
   readonly ports: Pick<RuntimePorts, "files" | "clock" | "timers">;
@@ -83,6 +83,8 @@ const misfitProblem = (dir: string): string =>
 export class CopyKeeper {
   /** Why the copy gets no updates, if that needs an operator. It is cleared when a leader appears. */
   problem: string | null = null;
+  /** Returns what a guest has to say about confirmed writes that its hub has lost, or null. */
+  lossProblem: () => string | null = () => null;
   readonly age: CopyAge;
   /** As of the start, because the old copy is served until the end of the run that replaces it. */
   readonly lostEntries: LostEntries;
@@ -119,7 +121,14 @@ export class CopyKeeper {
     const { age, misfit } = this;
     const isNamed = misfit !== null && this.problem?.includes(misfit) === true;
     const unsaved = this.#replacement.problem;
-    const problems = [isNamed ? null : misfit, this.#damageProblem, this.problem, unsaved, this.#host.disk.problem];
+    const problems = [
+      isNamed ? null : misfit,
+      this.#damageProblem,
+      this.problem,
+      unsaved,
+      this.#host.disk.problem,
+      this.lossProblem(),
+    ];
     const problem = problems.filter((one) => one !== null).join("; ") || null;
     return { ageMs: age.ms, hasLeader: this.#host.cluster.leader !== null, ...(problem !== null && { problem }) };
   }
@@ -357,6 +366,18 @@ export class CopyKeeper {
     this.#isMisfit = decision === "refuse";
     markMisfit(files, dataDir, this.#isMisfit);
     return this.misfit;
+  }
+
+  /** Saves a pinned state of the copy that a rollback has replaced. Resolves to the reason for a failure, or null. */
+  async saveEarlier(at: LogIndex): Promise<string | null> {
+    return (await this.#replacement.save(at))?.reason ?? null;
+  }
+
+  /** The newest copy that was saved before it was replaced. Null if there is none. */
+  get replacedPath(): string | null {
+    const { ports, config } = this.#options;
+    const path = `${config.dataDir}/${savedCopyRules.replacement.file.stem}.sqlite`;
+    return ports.files.exists(path) ? path : null;
   }
 
   // A node that never votes

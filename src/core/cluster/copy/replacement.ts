@@ -4,7 +4,8 @@
  * The node keeps serving its copy while it downloads the pages that differ. It then saves the old database, which may have writes that
  * no other node has, stages the new one (`stageReplacement`), and has itself restarted.
  */
-import { messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
+import { type LogIndex, messageOf, type NodeId, type Outcome } from "../../base/mod.ts";
+import { SerialQueue } from "../../base/streams/mod.ts";
 import type { EntryId } from "../../consensus/raft/mod.ts";
 import { delay, isDiskFull, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { FetchedSnapshot } from "../replication/mod.ts";
@@ -29,11 +30,19 @@ const noRoomProblem = (databaseBytes: number, dir: string): string =>
   "the disk has no room to save this node's database, which may have writes that its leader has lost, so it is not replaced: " +
   `free space for ${Math.ceil(databaseBytes / 1e6)} MB, or stop the node, save its copy elsewhere with quolite check -salvage FILE ${dir}, and delete that directory`;
 
+interface SaveFailure {
+  readonly type: "no-room" | "failed";
+  readonly reason: string;
+}
+
+const noRoom: SaveFailure = { type: "no-room", reason: "the disk has no room for it" };
+
 export class Replacement {
   /** Why the last attempt could not save the old database, or null. */
   problem: string | null = null;
   readonly #host: CopyHost;
   readonly #options: ReplacementOptions;
+  readonly #saves = new SerialQueue();
   #staged: (error: string | null) => void = () => undefined;
 
   constructor(host: CopyHost, options: ReplacementOptions) {
@@ -96,19 +105,30 @@ export class Replacement {
 
   /** Resolves with the reason for a failure. */
   async #keepOldCopy(): Promise<string | null> {
+    const failure = await this.save();
+    if (failure === null) return null;
+    if (failure.type === "no-room") return noRoomProblem(this.#host.databaseBytes, this.#options.config.dataDir);
+    return `failed to save this node's database: ${failure.reason}`;
+  }
+
+  /** Saves the database as it is, or as it was at a pinned index. One save runs at a time, because they share their draft. */
+  save(at?: LogIndex): Promise<SaveFailure | null> {
+    return this.#saves.run(() => this.#save(at));
+  }
+
+  async #save(at: LogIndex | undefined): Promise<SaveFailure | null> {
     const { ports, config, log } = this.#options;
     const { snapshots, space, databaseBytes } = this.#host;
-    if (space.roomBytes < databaseBytes) return noRoomProblem(databaseBytes, config.dataDir);
+    if (space.roomBytes < databaseBytes) return noRoom;
     try {
-      const path = await saveDatabase(snapshots, ports.files, config.dataDir, "replacement");
+      const path = await saveDatabase(snapshots, ports.files, config.dataDir, "replacement", at);
       log.log(
         "store",
         `the database that this node replaces is saved as ${path}: check it for missing writes, then delete it`,
       );
       return null;
     } catch (error) {
-      if (isDiskFull(error)) return noRoomProblem(databaseBytes, config.dataDir);
-      return `failed to save this node's database: ${messageOf(error)}`;
+      return isDiskFull(error) ? noRoom : { type: "failed", reason: messageOf(error) };
     }
   }
 }

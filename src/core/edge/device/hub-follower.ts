@@ -89,6 +89,7 @@ export class HubFollower {
         type: "failed",
         reason: "this data directory belongs to a voter or a single node, so -hub needs another one",
       };
+    this.#host.store.overlays?.watch(this.#conditions.check);
     credentials.watch(() => this.#filesChanged());
     const firstRead = credentials.read();
     firstRead.then(() => this.#stayConnected()).catch(failed);
@@ -292,13 +293,18 @@ export class HubFollower {
   }
 
   #awaitCopy(index: LogIndex): Promise<void> {
-    return this.#conditions.until(() => this.#host.node.commitIndex >= index, ownWriteMsMax);
+    return this.#conditions.until(() => this.#shows(index), ownWriteMsMax);
+  }
+
+  /** Whether reads see this entry. */
+  #shows(index: LogIndex): boolean {
+    const { node, store } = this.#host;
+    return node.commitIndex >= index && (store.overlays?.reaches(index) ?? true);
   }
 
   async #receives(connection: HubConnection, index: LogIndex, waitMsMax: number): Promise<boolean> {
-    const hasEntry = (): boolean => this.#host.node.commitIndex >= index;
-    await this.#conditions.until(() => connection.ending !== null || hasEntry(), waitMsMax);
-    return connection.ending === null && hasEntry();
+    await this.#conditions.until(() => connection.ending !== null || this.#shows(index), waitMsMax);
+    return connection.ending === null && this.#shows(index);
   }
 }
 

@@ -29,13 +29,22 @@ export interface OutboxLink {
   isMisfit(): boolean;
   /** Returns the target with the name that its database has now. */
   locate(target: OutboxTarget): Promise<OutboxTarget>;
+}
+
+/** Remembers what the hub has confirmed, and finds out if it loses any of that. */
+export interface ConfirmedWrites {
+  /** Describes a loss, until `forget` is called. */
+  readonly problem: string | null;
   /** Gets each answer that settles writes of this file, before the store does. */
-  confirmed?(source: Source, answer: OutboxAnswer): Promise<void>;
+  confirmed(file: Pick<PendingFile, "source" | "birthMs" | "count">, answer: OutboxAnswer): Promise<void>;
+  /** Resolves to the number of writes that `problem` was about. */
+  forget(): Promise<number>;
 }
 
 export interface SenderOptions {
   readonly keeper: StoreKeeper;
   readonly link: OutboxLink;
+  readonly losses: ConfirmedWrites;
   /** Checked after each operation of the store. */
   readonly conditions: Conditions;
   readonly ports: { readonly clock: Clock; readonly compression: Compression };
@@ -56,7 +65,7 @@ interface Lane {
 }
 
 interface Batch {
-  readonly file: Pick<PendingFile, "source" | "birthMs" | "tries">;
+  readonly file: Pick<PendingFile, "source" | "birthMs" | "count" | "tries">;
   readonly after: number;
   readonly format: OutboxDelivery["format"];
   readonly writes: readonly PendingWrite[];
@@ -204,7 +213,7 @@ export class OutboxSender {
     if (index !== undefined && index !== unknownIndex) this.#noteWritten(route, index);
     // Once nothing is pending, an application expects to see its writes. A backlog drains faster without that wait.
     if (index !== undefined && batch.isLast && answer.through >= after + writes.length) await route.awaitCopy(index);
-    if (hasAdvanced) await link.confirmed?.(source, answer);
+    if (hasAdvanced) await this.#options.losses.confirmed(file, answer);
     const rejected = await keeper.run((store) => settle(store, batch, answer));
     if (hasAdvanced) this.#report(batch, answer, rejected);
     const settledBytes = writes.findLast(({ position }) => position < answer.through)?.end ?? 0;
@@ -218,10 +227,9 @@ export class OutboxSender {
     if (this.#written?.route !== route || this.#written.index < index) this.#written = { route, index };
   }
 
-  #report({ after }: Batch, { lostCount, knownFrom }: OutboxAnswer, rejected: readonly RejectedWrite[]): void {
+  #report({ after }: Batch, { knownFrom }: OutboxAnswer, rejected: readonly RejectedWrite[]): void {
     const { log } = this.#options;
     const [first] = rejected;
-    if (lostCount > 0) log(`the hub was restored, and may lack ${lostCount} writes that it had confirmed`);
     if (knownFrom > after)
       log(
         `a clone or an earlier state of this device has sent ${knownFrom - after} writes, and has any that were rejected`,

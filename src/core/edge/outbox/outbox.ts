@@ -15,7 +15,7 @@ import { reportCounts } from "./count-reporter.ts";
 import { type FateSource, FateWatcher } from "./fate-watcher.ts";
 import { placeOf } from "./file-names.ts";
 import { NothingWritten, OutboxDisk } from "./outbox-disk.ts";
-import { type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
+import { type ConfirmedWrites, type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
 import type { OutboxStore } from "./outbox-store.ts";
 import { StoreKeeper } from "./store-keeper.ts";
 import { checkWrite } from "./write-check.ts";
@@ -40,6 +40,7 @@ export interface OutboxOptions extends Pick<ArrivalsOptions, "targetOf"> {
   readonly hasher: Hasher;
   readonly link: OutboxLink;
   readonly copy: FateSource;
+  readonly losses: ConfirmedWrites;
   readonly log: Logger;
   /** Ends the sending. Writes can be added until `close`. */
   readonly stopping: AbortSignal;
@@ -74,7 +75,7 @@ export class Outbox {
 
   /** Begins to send what earlier processes have left. */
   constructor(options: OutboxOptions) {
-    const { dir, files, ports, hasher, link, copy, stopping, keepsSettled, targetOf, failed } = options;
+    const { dir, files, ports, hasher, link, copy, losses, stopping, keepsSettled, targetOf, failed } = options;
     const log = (text: string): void => options.log.log("outbox", logPhrase(withoutQuotedValues(text)));
     const conditions = new Conditions(ports.timers);
     const changed = (): void => {
@@ -82,7 +83,7 @@ export class Outbox {
       options.changed?.();
     };
     const keeper = new StoreKeeper({ disk: new OutboxDisk(files, dir, hasher), ports, keepsSettled, log, changed });
-    const parts: SenderOptions = { keeper, link, conditions, ports, stopping, log, failed };
+    const parts: SenderOptions = { keeper, link, losses, conditions, ports, stopping, log, failed };
     this.keeper = keeper;
     this.#options = options;
     this.#bytesMax = options.bytesMax ?? outboxBytesMax;
@@ -131,6 +132,8 @@ export class Outbox {
         return checkWrite(call.format, call.body) ?? this.#resend(call.id, call);
       case "reject-held":
         return countReply(await this.#sender.rejectHeld());
+      case "forget-lost":
+        return countReply(await this.#options.losses.forget());
     }
   }
 
@@ -179,7 +182,8 @@ export class Outbox {
   }
 
   get #problem(): string | null {
-    return this.#sender.problem ?? this.keeper.current?.problem ?? null;
+    const obstacle = this.#sender.problem ?? this.keeper.current?.problem ?? null;
+    return [obstacle, this.#options.losses.problem].filter((one) => one !== null).join("; ") || null;
   }
 
   #summary({ counts, bytes }: OutboxStore): Omit<OutboxStatus, "rejected" | "next"> {

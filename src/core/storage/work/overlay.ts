@@ -24,6 +24,11 @@ export interface Overlay {
   readonly spare?: SpareSlots;
 }
 
+/** Returns the overlay that reads like the snapshot itself. */
+export function bareOverlay({ index, pageCount }: { readonly index: LogIndex; readonly pageCount: number }): Overlay {
+  return { at: index, file: 0, stamp: index >>> 0, pageCount, pgnos: new Uint32Array(0), slots: new Uint32Array(0) };
+}
+
 /** The slots of a file that no overlay uses: those in `free`, and all from `end` on. */
 export interface SpareSlots {
   readonly free: readonly number[];

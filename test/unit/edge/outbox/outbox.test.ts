@@ -83,6 +83,7 @@ class Device {
       },
       log: { log: () => {} } as unknown as OutboxOptions["log"],
       stopping: stop.signal,
+      losses: { problem: null, confirmed: async () => {}, forget: async () => 0 },
       copy: { version: () => this.settled.length, settledWrites: async () => this.settled },
       targetOf: async (name) => ({
         ok: true,
