@@ -36,6 +36,7 @@ export class Fleet {
   requests = 0;
   /** The nodes that have begun to fetch a snapshot, once for each time. */
   readonly fetchers: string[] = [];
+  readonly #store: SimulatedStore;
   readonly #stopping = new Set<string>();
   waitMsMax = 300_000;
   /** How often the far guest has lost its connection, or has failed to copy the database. */
@@ -44,6 +45,7 @@ export class Fleet {
 
   constructor(sim: Simulation, rng: Rng) {
     this.sim = sim;
+    this.#store = new SimulatedStore(sim, { delayMs: 0, refusedChance: 0, lostChance: 0 });
     this.network = new SimulatedNetwork(sim, { ...lan, bufferBytes: 256 << 10, splitChance: 0.05 });
     const flags = [...hubFlags, `-http-threads=${rng.pick([0, 0, 2])}`];
     const joiners = rng.chance(0.8) ? ["n2", "n3"] : [];
@@ -192,8 +194,7 @@ export class Fleet {
   #add(name: string, flags: readonly string[]): SimulatedNode {
     const { sim } = this;
     const ignore = (): void => undefined;
-    const store = new SimulatedStore(sim, { delayMs: 0, refusedChance: 0, lostChance: 0 });
-    const node = new SimulatedNode(sim, this.network, store, edgeNode(name), {
+    const node = new SimulatedNode(sim, this.network, this.#store, edgeNode(name), {
       ...{ stopped: ignore, changing: ignore, faulted: ignore, ended: ignore },
       ...{ written: ignore, synced: ignore, engineOutput: ignore },
       exited: (code, words) => {

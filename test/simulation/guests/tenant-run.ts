@@ -13,6 +13,7 @@ import { textOf } from "../sql/cluster.ts";
 import { isSuccess } from "./fleet.ts";
 import { FleetRun } from "./fleet-run.ts";
 import { liarTokens, type TenantStage, tenantLies } from "./lies.ts";
+import { copyThePast } from "./past-episode.ts";
 import { ownWriteMsMax, sellInTransaction, waysToSell } from "./selling.ts";
 import { filesIn, parseState, secretOf, secretsIn, stateSql, Tenant, type TenantState, templateSql } from "./tenant.ts";
 
@@ -47,6 +48,10 @@ export class TenantRun extends FleetRun {
       "older disks": () => this.#restoreDisks(),
       "new cluster": () => this.#restoreBackup(),
       load: () => this.#load(),
+      "copy of the past": () => {
+        const disturb = (): Promise<void> => this.whileBusy(() => this.faults.failOver());
+        return copyThePast({ fleet: this.fleet, rng: this.rng, from: this.#anyDevice.tenant.name, disturb });
+      },
       drop: () => this.#drop(),
       reassignment: async () => this.#reassign(this.#anyDevice, await this.#createTenant()),
       liar: () => this.whileBusy(() => this.#endureLiar()),

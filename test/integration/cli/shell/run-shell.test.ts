@@ -638,6 +638,33 @@ async function emptyNode(): Promise<typeof db> {
   return node;
 }
 
+test(".databases creates, copies and drops a database, and refuses what it doesn't understand", async () => {
+  const node = await emptyNode();
+  const lines = [
+    ".databases create one",
+    ".use one",
+    "CREATE TABLE t AS SELECT 'tea'",
+    ".databases create two from=one;",
+  ];
+  expect(await run([...lines, ".use two", ".databases drop one", "SELECT * FROM t"], { node })).toMatchObject({
+    out: "tea\n",
+  });
+  const refusals = {
+    "create three form=two": "usage",
+    "create a/b": "name",
+    "create two": "database two exists",
+    "create three from=two at=2020-01-08 13:55:00 +01": "-replicate",
+    "drop one": "no such database",
+    drop: "usage",
+  };
+  for (const [words, error] of Object.entries(refusals))
+    expect(await run([`.databases ${words}`], { node })).toMatchObject({
+      code: 1,
+      error: expect.stringContaining(error),
+    });
+  expect((await run([".databases"], { node })).out).toMatch(/^two .*\n$/);
+});
+
 test("with named databases, a dump has to name one, and (default) never reaches a whole file", async () => {
   const node = await emptyNode();
   const [file, backup] = [join(dir, "default.sql"), join(dir, "all.sqlite")];
