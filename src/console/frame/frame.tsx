@@ -43,6 +43,7 @@ const laterViews = {
   activity: "ActivityView",
   cluster: "ClusterView",
   tokens: "TokensView",
+  rejections: "RejectionsView",
 } as const;
 
 function View(): VNode | null {

@@ -4,6 +4,7 @@ export { ActivityView } from "../activity/activity-view.tsx";
 export { StallBanner } from "../activity/stall-banner.tsx";
 export { ChangesView } from "../changes/changes-view.tsx";
 export { ClusterView } from "../cluster/cluster-view.tsx";
+export { RejectionsView } from "../cluster/rejections-view.tsx";
 export { TokensView } from "../cluster/tokens-view.tsx";
 export { RowPanel } from "../data/row-panel.tsx";
 export { Structure } from "../data/structure.tsx";

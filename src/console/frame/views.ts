@@ -8,14 +8,18 @@ const all = [
   { name: "Activity", hint: "slow statements", link: "#activity", permissions: ["all"] },
   { name: "Cluster", hint: "nodes, backups and space", link: "#cluster", permissions: ["status", "backup", "load"] },
   { name: "Tokens", hint: "access for clients", link: "#tokens", permissions: ["all"] },
+  { name: "Rejections", hint: "writes of guests that have failed", link: "#rejections", permissions: ["query"] },
 ] as const;
+
+const needFullRights = ["#changes", "#rejections"];
+const needClusterKey = ["#tokens", "#rejections"];
 
 /** The views of the console for which the user has a permission. */
 export const views = computed(() =>
   all.filter(
     ({ link, permissions }) =>
       permissions.some(may) &&
-      (link !== "#changes" || mayFully("query")) &&
-      (link !== "#tokens" || session.value?.methods.includes("token")),
+      (!needFullRights.includes(link) || mayFully("query")) &&
+      (!needClusterKey.includes(link) || session.value?.methods.includes("token")),
   ),
 );

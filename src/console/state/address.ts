@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 
 export type Parameters = Readonly<Record<string, string | undefined>>;
 
-const viewNames = ["data", "query", "changes", "activity", "cluster", "tokens"] as const;
+const viewNames = ["data", "query", "changes", "activity", "cluster", "tokens", "rejections"] as const;
 
 export interface Address {
   readonly view: (typeof viewNames)[number];

@@ -9,12 +9,14 @@ export {
   closedFailure,
   consistencyOf,
   decodeValue,
+  decodeWrite,
   drizzleInputOf,
   encodeBatch,
   encodeExecution,
   encodeScript,
   encodeStatement,
   encodeValue,
+  encodeWrite,
   executionOf,
   executionWith,
   failure,
@@ -40,6 +42,7 @@ export { pragmasParameter } from "./kept-pragmas.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export type { Plan, RunnerOptions } from "./migrations/mod.ts";
 export { openMountResponse } from "./open-mount.ts";
+export { rejectionFailure } from "./rejections.ts";
 export { tokenFailure } from "./tokens.ts";
 export { TransactionQueue, tooManyWaiting } from "./transaction-queue.ts";
 export {
@@ -52,6 +55,7 @@ export {
   type NodeEvent,
   type RawDatabase,
   type RawRun,
+  type RejectionRequest,
   rawCalls,
   type SendOptions,
   type TokenRequest,

@@ -46,6 +46,8 @@ export interface Transport {
   command(command: ClientCommand): Promise<Partial<PastState>>;
   /** Returns the parsed response of `/tokens`. */
   tokens(request: TokenRequest): Promise<unknown>;
+  /** Returns the parsed response of `/rejections`. */
+  rejections(request: RejectionRequest): Promise<unknown>;
   /** Returns the lease's ID, or null if the lease is gone or another one has its name. */
   lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null>;
   copyStatus(): Promise<CopyStatus>;
@@ -60,6 +62,11 @@ export type TokenRequest =
   | { readonly type: "list"; readonly db: string | undefined; readonly after: string }
   | { readonly type: "change"; readonly name: string; readonly db: string | undefined; readonly body: object }
   | { readonly type: "drop"; readonly name: string; readonly db: string | undefined };
+
+export type RejectionRequest =
+  | { readonly type: "list"; readonly after: string | null }
+  | { readonly type: "retry"; readonly id: string; readonly body: string | null }
+  | { readonly type: "discard"; readonly id: string };
 
 /** Calls that skip JSON, for a node in this process. A null result means that the statement needs the regular path. */
 export interface DirectCalls {
@@ -87,7 +94,9 @@ export type NodeEvent = { readonly id?: string } & (
 );
 
 /** A response from `/db/import`. */
-export type ImportResponse = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
+export type ImportResponse =
+  | { readonly result: ImportResult }
+  | { readonly status: number; readonly message: string; readonly code?: string | null };
 
 export function formatOf(request: HranaRequest): "single" | "cursor" | "pipeline" {
   if ("stmt" in request) return "single";

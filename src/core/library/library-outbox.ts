@@ -1,5 +1,4 @@
 /** `db.outbox`. It lives here and not in `client`, because only an embedded node has one, and `quolite/client` must stay small. */
-import { parseJson } from "../base/mod.ts";
 import {
   type BatchStatement,
   type ClientDatabase,
@@ -7,10 +6,9 @@ import {
   type Database,
   type DrizzleInput,
   type DrizzleSql,
-  decodeValue,
+  decodeWrite,
   drizzleInputOf,
-  type EncodedStatement,
-  encodeBatch,
+  encodeWrite,
   failure,
   hasCode,
   type Outbox,
@@ -71,6 +69,7 @@ function outboxOver(send: Send, database: string | undefined, settings: () => Se
     },
     forgetRejected: async (...id) => count({ type: "forget", id: chosenId(id) }),
     rejectHeld: () => count({ type: "reject-held" }),
+    forgetLost: () => count({ type: "forget-lost" }),
   };
 }
 
@@ -123,23 +122,9 @@ function chosenId(given: readonly unknown[]): string | null {
   throw failure("ARGS_INVALID", "expected the ID of a rejected write, or no argument for all of them");
 }
 
-interface Steps {
-  readonly batch: { readonly steps: readonly { readonly stmt: EncodedStatement; readonly kept?: true }[] };
-}
-
-/**
- * Returns the steps of `batch` without its BEGIN, COMMIT and ROLLBACK. Unlike rqlite's JSON, this format keeps every value's type.
- * The kept PRAGMAs come first, as steps, because a hub of 0.8.0 would ignore them in a baton.
- */
 function bodyOf(statements: readonly OutboxStatement[], settings: Settings): Uint8Array {
   if (!Array.isArray(statements)) throw failure("ARGS_INVALID", "a write must be an array of statements");
-  const steps = (encodeBatch(statements.map(batchStatementOf)) as Steps).batch.steps.slice(1, -2);
-  const plain = steps.map(({ stmt: { want_rows: _, ...stmt } }) => ({ stmt }));
-  const pragmas = Object.entries(plain.length === 0 ? {} : settings).map(([name, value]) => ({
-    stmt: { sql: `PRAGMA ${name} = ${value}` },
-    kept: true,
-  }));
-  return encoder.encode(JSON.stringify({ batch: { steps: [...pragmas, ...plain] } }));
+  return encoder.encode(encodeWrite(statements.map(batchStatementOf), settings));
 }
 
 /** Takes the SQL and the values out of a query of Drizzle or Kysely, without running it. */
@@ -159,27 +144,11 @@ const withValues = ({ sql, params }: DrizzleSql): BatchStatement => [
   ...(params as readonly DrizzleInput[]).map(drizzleInputOf),
 ];
 
-/** Reverses `bodyOf`. Returns null for any other body. */
-function statementsOf(body: string): readonly BatchStatement[] | null {
-  const parsed = parseJson(body);
-  try {
-    if (!parsed.ok) return null;
-    return (parsed.value as Steps).batch.steps.filter(({ kept }) => !kept).map(({ stmt }) => statementOf(stmt));
-  } catch {
-    return null;
-  }
-}
-
-function statementOf({ sql, args = [], named_args: named }: EncodedStatement): BatchStatement {
-  if (named === undefined) return [sql, ...args.map(decodeValue)];
-  return [sql, Object.fromEntries(named.map(({ name, value }) => [name, decodeValue(value)]))];
-}
-
 const writeOf = ({ added_at: addedAt, ...row }: OutboxRow): OutboxWrite =>
   ({
     ...row,
     addedAt,
-    statements: row.code === "WRITE_DAMAGED" ? null : statementsOf(row.body),
+    statements: row.code === "WRITE_DAMAGED" ? null : decodeWrite(row.body),
   }) as OutboxWrite;
 
 const statusOf = ({ rejected_count: rejectedCount, rejected, ...others }: NodeStatus): OutboxStatus => ({

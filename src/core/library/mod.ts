@@ -30,6 +30,8 @@ export type {
   PendingWrite,
   ReadLevel,
   RejectedWrite,
+  Rejection,
+  Rejections,
   RemoteOptions,
   Row,
   Sql,

@@ -18,7 +18,9 @@ import {
   type ImportResponse,
   type NodeEvent,
   openMountResponse,
+  type RejectionRequest,
   refusalCode,
+  rejectionFailure,
   type SendOptions,
   type SqlParameters,
   sendable,
@@ -109,7 +111,7 @@ type NodeRun = Pick<
 > & {
   readonly service: Pick<
     NodeServer["service"],
-    "writeValues" | "changes" | "lease" | "outbox" | "submit" | "tokens" | "watch"
+    "writeValues" | "changes" | "lease" | "outbox" | "rejections" | "submit" | "tokens" | "watch"
   >;
 };
 
@@ -216,6 +218,22 @@ export class NodeTransport implements Transport {
     if (request.type !== "list") this.#audit(`${request.type} token`, request.name, reply.type === "done");
     if (reply.type === "done") return reply.value;
     if (reply.type === "text") throw tokenFailure(request, reply.status, withoutSecrets(reply.message));
+    throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
+  }
+
+  async rejections(request: RejectionRequest): Promise<unknown> {
+    const { options, timeoutMs } = this.#requestOptions;
+    const given =
+      request.type === "retry"
+        ? { ...request, body: request.body === null ? null : new TextEncoder().encode(request.body) }
+        : request;
+    const call = { ...given, ...options.target, timeoutMs };
+    const reply = await this.#whenServing(null, () =>
+      this.#node.current.service.rejections(call, this.#callerUntil(null)),
+    );
+    if (request.type !== "list") this.#audit(`${request.type} rejected write`, request.id, reply.type === "done");
+    if (reply.type === "done") return reply.value;
+    if (reply.type === "text") throw rejectionFailure(reply.code, reply.message);
     throw reply.type === "not-open" ? this.#notOpen() : failureOf(reply);
   }
 

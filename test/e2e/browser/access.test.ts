@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { joinNotedBatch } from "../../../src/core/sql/request/mod.ts";
 import { bareGuest, guestSecret } from "../../support/bare-guest.ts";
 import { hasChromium } from "../../support/chromium.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
@@ -95,6 +96,35 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.page.getByLabel("Filter guests").fill("");
     await tab.shows(rows.first(), /^till-99#.*1,200 pending, 3 rejected/);
     expect(await tab.violations()).toEqual([]);
+  });
+
+  variant("the console retries and discards the writes that the hub has rejected", async () => {
+    const hub = (await startCluster(["bun"], clusterKeyFlags())).node(1);
+    const headers = { "content-type": "application/json", authorization: `Bearer ${adminToken}` };
+    const ask = async (sql: string) => (await fetch(`${hub.url}/db/request`, { ...postOf([sql]), headers })).text();
+    const till = await bareGuest(hub, await guestSecret(hub, "till-7", { perms: ["replicate", "execute"] }));
+    const writes = [[["INSERT INTO refunds VALUES(?)", 900]], [["INSERT INTO refunds VALUES(?)", 350]]];
+    const notes = ["1-0-aa", "1-1-aa"].map((id) => ({ id, addedMs: Date.now(), key: null, original: null }));
+    const body = joinNotedBatch(
+      notes,
+      writes.map((write) => Buffer.from(JSON.stringify(write))),
+    );
+    const place = { fileSecret: "a".repeat(32), birthMs: null, after: 0, target: { type: "default" } } as const;
+    const delivery = { ...place, format: "json", isLastTry: false, isCompressed: false } as const;
+    await till.call("outbox-deliver", delivery, { timeoutMs: 60_000, body });
+
+    const tab = await logIn(hub.url, adminToken);
+    await tab.link("Rejections").click();
+    await tab.shows(".rejections li", /till-7.*no such table: refunds.*900.*350/s);
+    await tab.button("Retry 1-0-aa").click();
+    await tab.shows(".rejections .fault", "no such table: refunds");
+    expect(await tab.violations()).toEqual([]);
+    await ask("CREATE TABLE refunds(cents)");
+    await tab.button("Retry 1-0-aa").click();
+    await tab.shows(".bar", "Applied 1-0-aa.");
+    await tab.button("Discard 1-1-aa").click();
+    await tab.shows(".rejections", "No write");
+    expect(await ask("SELECT cents FROM refunds")).toContain('"values":[[900]]');
   });
 
   variant(

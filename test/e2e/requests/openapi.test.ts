@@ -228,9 +228,16 @@ async function runOutbox(api: DescribedClient, hubUrl: string): Promise<void> {
   await api.call("getOutbox", `after=${path}&limit=1`, { url });
   for (const status of [200, 404]) await api.call("resendRejected", "", { url, path, status });
   await api.call("forgetRejected", "", { url, path: await rejectedId() });
+  await api.call("addToOutbox", "", { url, body: ["more nonsense"] });
+  const otherId = await rejectedId();
   for (const id of ["resendAllRejected", "forgetAllRejected", "rejectHeld", "forgetLost"])
     await api.call(id, "", { url });
   await guest.kill();
+  await api.call("listRejections", "after=0&limit=1&pretty");
+  await api.call("retryRejection", "", { path, body: ["nonsense"], status: 409 });
+  await api.call("retryRejection", "", { path, body: ["SELECT 1"] });
+  await api.call("discardRejection", "", { path, status: 404 });
+  await api.call("discardRejection", "", { path: otherId });
 }
 
 async function runWorkload(api: DescribedClient): Promise<void> {

@@ -13,6 +13,7 @@ import type { Simulation } from "../harness/simulation.ts";
 import { type DeviceStage, damageLastBlock, drainWithoutRoom, resendFromImage } from "./device-episodes.ts";
 import { forgeMarks } from "./forged-marks.ts";
 import { Ledger, type SettledDevice, type Shop, shopSql } from "./ledger.ts";
+import { settleAtHub } from "./operator-episode.ts";
 import { Till, type TillImage } from "./till.ts";
 import { checkSettledView, checkView, isVisible, takeLoss, visibleFlag } from "./view-checks.ts";
 
@@ -61,6 +62,7 @@ export class OutboxRun extends FleetRun {
       "damaged last block": () => damageLastBlock(stage, this.anyOf(this.#tills)),
       "no room to drain": () => drainWithoutRoom(stage, this.anyOf(this.#tills)),
       "resend from an image": () => resendFromImage(stage, this.anyOf(this.#tills)),
+      operator: () => settleAtHub(stage, this.#tills),
       "full device": () => this.whileBusy(() => this.#fillDevice()),
       "I/O errors": () => this.whileBusy(() => this.#failAccesses()),
       "full hub": () => this.whileBusy(() => this.#fillHub()),

@@ -37,6 +37,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
       changes: unused,
       lease: unused,
       outbox: unused,
+      rejections: unused,
       tokens: unused,
       watch: unused,
     },

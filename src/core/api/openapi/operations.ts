@@ -2,7 +2,7 @@
 import type { Permission } from "../../auth/mod.ts";
 import type { JsonObject } from "../../base/mod.ts";
 import type { ParameterKey } from "./parameters.ts";
-import { integer, listOf, mapOf, nullable, object, ref, type Schema, string } from "./schemas.ts";
+import { boolean, integer, listOf, mapOf, nullable, object, ref, type Schema, string } from "./schemas.ts";
 
 /** OpenAPI's media type objects by their content type. */
 export type Content = JsonObject;
@@ -83,6 +83,21 @@ const outboxPage = { ...outboxCounts, writes: outboxWrites };
 const outboxEvent = object({ type: string }, { ...outboxPage, reason: string, message: string });
 const writeCount = jsonOf(object({ count: integer }));
 const ofOutbox = (...takes: readonly ParameterKey[]): Details => ({ takes, also: { 404: text, 501: text } });
+
+const rejection = object({
+  id: string,
+  key: nullable(string),
+  token: string,
+  added_at: nullable(string),
+  rejected_at: string,
+  code: string,
+  error: string,
+  body: nullable(string),
+  retryable: boolean,
+});
+const rejections = jsonOf(object({ rejections: listOf(rejection), next: nullable(string) }));
+const settled = jsonOf(object({ id: string }));
+const ofRejection: Details = { takes: ["id.rejections", "db", "timeout"], also: { 404: text, 409: text, 501: text } };
 
 const toLeader = ["timeout", "redirect"] as const;
 const clusterErrors = { ...jsonOf(object({ error: string })), ...text };
@@ -249,6 +264,19 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     "DELETE /outbox/rejected/*": op("forgetRejected", "Forget a rejected write", writeCount, ofOutbox("id.outbox")),
     "DELETE /outbox/held": op("rejectHeld", "Reject the writes whose database the hub lacks", writeCount, ofOutbox()),
     "DELETE /outbox/lost": op("forgetLost", "Clear the report of writes that the hub has lost", writeCount, ofOutbox()),
+  },
+  rejections: {
+    "GET /rejections": op("listRejections", "List the writes of guests that the hub has rejected", rejections, {
+      takes: ["db", "after.rejections", "limit.outbox", "timeout", "pretty"],
+      also: { 501: text },
+    }),
+    "POST /rejections/*": op("retryRejection", "Apply a rejected write, or other statements in its place", settled, {
+      note: "A write is applied at most once, also if its device sends it again. If it fails, the status is 409 and it stays.",
+      ...ofRejection,
+      body: writes,
+      isBodyOptional: true,
+    }),
+    "DELETE /rejections/*": op("discardRejection", "Give up a rejected write for good", settled, ofRejection),
   },
   files: {
     "POST /db/import": op("importFile", "Store a CSV, TSV, NDJSON or Excel file in a table", json("Import"), {

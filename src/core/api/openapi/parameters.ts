@@ -139,6 +139,9 @@ export const parameters = {
   "state.outbox": query({ ...string, enum: ["pending", "rejected"] }, "Only the writes in this state."),
   "timeout.outbox": duration("Waits this long; 30 s by default, and at most 1 h."),
 
+  "id.rejections": inPath({ ...string, pattern: "^[\\w.-]{1,80}$" }, "An `id` from `GET /rejections`."),
+  "after.rejections": query({ ...string, pattern: "^\\d{1,14}$" }, "The `next` of the previous page."),
+
   token: inPath({ ...string, pattern: "^\\w[\\w.@-]{0,63}$", examples: ["shop"] }, "The token's name, not its secret."),
   "db.tokens": query(databaseName, "Only the tokens that are bound to this database."),
   "after.tokens": query(string, "The `next` of the previous page."),

@@ -15,6 +15,7 @@ export {
   statementFailure,
 } from "./failure.ts";
 export { sql } from "./sql-template.ts";
+export { decodeWrite, encodeWrite } from "./stored-write.ts";
 export {
   type AttemptMode,
   checkedMode,

@@ -39,6 +39,7 @@ const refusals: { readonly [M in keyof Service]: ((...call: Parameters<Service[M
   changes: () => changeStream,
   backup: (call) => (call.noleader ? ifNamed(call) : leadersBackup),
   tokens: () => onlyAtHub,
+  rejections: () => onlyAtHub,
   loadFile: () => onlyAtHub,
   boot: () => onlyAtHub,
   remove: () => onlyAtHub,

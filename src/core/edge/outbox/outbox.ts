@@ -2,6 +2,7 @@ import { friendlySize, type Hasher, logPhrase, messageOf, withoutQuotedValues } 
 import { Conditions } from "../../base/streams/mod.ts";
 import { type AsyncFiles, delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { OutboxCall, OutboxReply, OutboxStatus, WriteBody } from "../../service/mod.ts";
+import { checkWrite } from "../../sql/request/mod.ts";
 import {
   keyLengthMax,
   refusal,
@@ -18,7 +19,6 @@ import { NothingWritten, OutboxDisk } from "./outbox-disk.ts";
 import { type ConfirmedWrites, type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
 import type { OutboxStore } from "./outbox-store.ts";
 import { StoreKeeper } from "./store-keeper.ts";
-import { checkWrite } from "./write-check.ts";
 import { clientKeyOf } from "./write-note.ts";
 import { type PageRequest, pageOf } from "./write-pages.ts";
 

@@ -16,7 +16,8 @@ const requests = Object.entries(routeTable({} as Api)).flatMap(([path, methods])
     method: method === "*" ? "GET" : method,
     path: path.replace("*", "1"),
     isInDatabase:
-      /^\/(?:db\/|dump|v\d[^/]*\/(?!namespaces))/.test(path) || (["/", "/outbox"].includes(path) && method === "POST"),
+      /^\/(?:db\/|dump|rejections|v\d[^/]*\/(?!namespaces))/.test(path) ||
+      (["/", "/outbox"].includes(path) && method === "POST"),
     isOpen: permissions === null,
   })),
 );

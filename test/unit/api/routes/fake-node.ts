@@ -65,6 +65,7 @@ export class FakeNode {
       changes: async () => ({ type: "stream", body: streamOf("event: position\n") }),
       tokens: async () => ({ type: "no-leader" }),
       workload: async () => ({ type: "not-open" }),
+      rejections: async () => ({ type: "done", value: {} }),
       outbox: async () => ({ type: "done", value: { count: 0 } }),
       lease: async () => ({ type: "no-leader" }),
       backup: async () => ({ type: "stream", body: streamOf("SQLite ", "format 3"), servedBy: "here:4001" }),

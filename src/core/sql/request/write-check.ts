@@ -1,6 +1,8 @@
-import { disallowedPragma, outboxLimits, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { refusal, type TextReply } from "../../sql/results/mod.ts";
-import { readTransactionVerb, statementEnd } from "../../sql/words/mod.ts";
+import { refusal, type TextReply } from "../results/mod.ts";
+import { readTransactionVerb, statementEnd } from "../words/mod.ts";
+import { parseBody, refusedBody } from "./body-parser.ts";
+import { disallowedPragma } from "./disallowed-pragma.ts";
+import { outboxLimits } from "./outbox-mark.ts";
 
 const invalid = (message: string): TextReply => refusal("INVALID_REQUEST", message);
 
