@@ -11,6 +11,7 @@ import { Thread } from "../harness/thread.ts";
 import { Fleet } from "./fleet.ts";
 import { FleetFaults } from "./fleet-faults.ts";
 import { Liar } from "./liar.ts";
+import { missDevice, rotateSecret } from "./token-episodes.ts";
 
 const runMsMax = 3_600_000;
 
@@ -58,12 +59,14 @@ export abstract class FleetRun {
 
   /** Draws from a run's own episodes and the common faults. */
   protected draw(count: number, own: Episodes): Episodes {
-    const { faults } = this;
+    const { fleet, faults } = this;
     const common: Episodes = {
       "power cuts": () => this.whileBusy(() => faults.cutPower()),
       "hub crashes": () => this.whileBusy(() => faults.crashHub()),
       failovers: () => this.whileBusy(() => faults.failOver()),
       "lost answers": () => this.whileBusy(() => faults.loseAnswers()),
+      "rotated secret": () => this.whileBusy(() => rotateSecret(fleet, faults, this.anyOf(fleet.guests))),
+      "absent device": () => this.whileBusy(() => missDevice(fleet, faults, this.anyOf(fleet.guests))),
     };
     return Object.fromEntries(this.rng.shuffled(Object.entries({ ...common, ...own })).slice(0, count));
   }
