@@ -160,6 +160,6 @@ test("a call that fails because the copy gets no updates says why, and how to re
   await time.pass(60_000);
   expect(await failed).toMatchObject({
     code: "UNAVAILABLE",
-    message: expect.stringMatching(/no leader.*no connection to the hub.*level: "none"/),
+    message: expect.stringMatching(/can't reach the leader.*no connection to the hub.*level: "none"/),
   });
 });

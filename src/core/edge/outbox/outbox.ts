@@ -69,6 +69,7 @@ export class Outbox {
   readonly #bytesMax: number;
   readonly #conditions: Conditions;
   readonly #sender: OutboxSender;
+  readonly #reporting: Promise<void>;
   readonly #arrivals: Arrivals;
   readonly #fates: FateWatcher;
   #watcherCount = 0;
@@ -94,7 +95,7 @@ export class Outbox {
     stopping.addEventListener("abort", conditions.check);
     this.#sender.run().catch(failed);
     this.#fates.run(ports.timers).catch(failed);
-    reportCounts(parts, ports.timers).catch(failed);
+    this.#reporting = reportCounts(parts, ports.timers).catch(failed);
   }
 
   /** Call when the guest has connected, or the hub has another leader. */
@@ -110,7 +111,7 @@ export class Outbox {
   async close(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const cancelTimer = this.#options.ports.timers.after(closeMsMax, resolve);
-    await Promise.race([this.keeper.close(), promise]);
+    await Promise.race([Promise.all([this.keeper.close(), this.#reporting]), promise]);
     cancelTimer();
   }
 
