@@ -89,7 +89,7 @@ function Write({ write, settled }: { readonly write: Rejection; readonly settled
       ) : (
         <pre>{shortened(statementsText(body))}</pre>
       )}
-      <Fault text={fault && `It has failed: ${fault}`} />
+      <Fault text={fault && `Your last attempt has failed: ${fault}`} />
       {mayFully("execute") && (
         <p>
           {retryable && body !== null && (

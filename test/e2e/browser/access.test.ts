@@ -71,7 +71,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await admin.shows(".fault", /shop/);
     expect(await admin.violations()).toEqual([]);
     const shop = await logIn(url, String(await admin.page.locator(".tokens code").textContent()));
-    await shop.shows(".top", /DataQueryChangesGo to.*Log out shop/);
+    await shop.shows(".top", /DataQueryChangesRejectionsGo to.*Log out shop/);
     await admin.button("Withdraw shop").click();
     await admin.shows(".tokens tbody, .tokens code", /^$/);
     await shop.page.reload();
@@ -98,7 +98,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await tab.violations()).toEqual([]);
   });
 
-  variant("the console retries and discards the writes that the hub has rejected", async () => {
+  test("the console retries and discards the writes that the hub has rejected", async () => {
     const hub = (await startCluster(["bun"], clusterKeyFlags())).node(1);
     const headers = { "content-type": "application/json", authorization: `Bearer ${adminToken}` };
     const ask = async (sql: string) => (await fetch(`${hub.url}/db/request`, { ...postOf([sql]), headers })).text();
@@ -193,7 +193,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(".fault", "The name, the password or the token is wrong.");
     await tab.press("Control+a", "2", "Enter");
     await tab.shows(tab.cell(1, 2), "Nina Simone");
-    await tab.shows(".top", /DataQueryChangesGo to.*Read only/);
+    await tab.shows(".top", /DataQueryChangesRejectionsGo to.*Read only/);
     await tab.press("ArrowRight", "x", "Delete", "Enter");
     expect(await tab.page.getByLabel("name", { exact: true }).isEditable()).toBe(false);
     expect(await tab.button(/Add row|Save|Delete|NULL/).count()).toBe(0);
