@@ -303,7 +303,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     "POST /databases": op("refuseNamelessDatabase", "Explain that the name belongs in the path", null),
     "GET /databases/*": op("getDatabase", "Get the size and the limits", json("Database"), taking("name", ...reading)),
     "POST /databases/*": op("createDatabase", "Create or copy a database", null, {
-      takes: ["name", "from", ...toLeader],
+      takes: ["name", "from", "at.past", ...toLeader],
       body: json("NewDatabase", { limits: { bytes_max: 100_000_000 } }),
       isBodyOptional: true,
       also: { 201: named, 409: text },

@@ -148,6 +148,7 @@ export const parameters = {
 
   name: inPath({ ...databaseName, examples: ["acme"] }, "The database's name."),
   from: query(databaseName, "Copies this named database."),
+  "at.past": query({ type: "string" }, "Copies `from` as it was at this time or TXID, from the continuous backup."),
   prefix: query(prefix, "Only names that begin with this text."),
   after: query(prefix, "The `next` of the previous page."),
   limit: query(upTo(10_000), "The length of a page; 1,000 by default."),

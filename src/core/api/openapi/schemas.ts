@@ -150,7 +150,10 @@ const administration: Members = {
     user_version: integer,
   }),
   Databases: object({ databases: listOf(ref("Database")), next: nullable(string) }),
-  DatabaseName: object({ name: databaseName }),
+  DatabaseName: object(
+    { name: databaseName },
+    { at: { type: "string", format: "date-time" }, warning: { type: "string" } },
+  ),
   NewDatabase: closed(object({}, { limits: ref("Limits") })),
   DatabaseChange: {
     ...closed(
