@@ -116,7 +116,7 @@ describe.concurrent("the examples", () => {
     const bundler = "--module preserve --moduleResolution bundler";
     await Promise.all([
       run(`tsc ${strict} ${nodenext} --types "" node_modules/quolite/library.d.ts`),
-      run(`tsc ${strict} ${nodenext} --types node --skipLibCheck list.ts api.ts cluster.ts`),
+      run(`tsc ${strict} ${nodenext} --types node --skipLibCheck list.ts api.ts cluster.ts till/till.ts`),
       run(`tsc ${strict} ${bundler} --types bun --skipLibCheck list.ts counter.ts`),
     ]);
   });
