@@ -1,6 +1,6 @@
 /** Turns a batch from a guest's outbox into a request for the leader. Nothing that the guest says is trusted. */
 import { hashForOutbox } from "../../auth/mod.ts";
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, freeIfLong, type Outcome } from "../../base/mod.ts";
 import type { CallArguments, NotedDelivery, OutboxDelivery, OutboxTarget } from "../../peers/wire/mod.ts";
 import type { Compression } from "../../ports/mod.ts";
 import { internalOptions } from "../../service/mod.ts";
@@ -17,8 +17,8 @@ export const batchBytesMax: number = outboxLimits.writeBytesMax + 8 * 1024;
 const startMsMax = 60_000;
 
 /**
- * A small message can unpack to a large batch, so batches wait here as they have arrived, and only a quarter of the guests' memory holds
- * unpacked ones.
+ * A small message can unpack to a large batch, so batches wait here as they have arrived. Unpacked ones get only a sixteenth of the guests'
+ * memory, because each is copied several times on its way into the log.
  */
 export class BatchRoom {
   readonly #memory: Pick<GuestMemory, "bytesMax" | "charge">;
@@ -28,7 +28,7 @@ export class BatchRoom {
   constructor(memory: Pick<GuestMemory, "bytesMax" | "charge">, compression: Compression) {
     this.#memory = memory;
     this.#compression = compression;
-    this.#share = new LeaderShare(memory.bytesMax / 4);
+    this.#share = new LeaderShare(memory.bytesMax / 16);
   }
 
   /** Passes the unpacked body to `use`, or null if it is too large or damaged. Resolves to null if the signal aborts before its turn. */
@@ -42,6 +42,7 @@ export class BatchRoom {
     let bytes = 0;
     try {
       const unpacked = isCompressed ? await this.#compression.decompress(body, batchBytesMax) : body;
+      if (isCompressed) freeIfLong(body);
       bytes = unpacked?.length ?? 0;
       this.#memory.charge(bytes);
       free(bytes);
@@ -58,7 +59,7 @@ export interface ReadBatch {
   readonly details: BatchDetails | undefined;
 }
 
-/** Returns the writes of an unpacked body with their notes, or why it is invalid. */
+/** Returns the writes of an unpacked body with their notes, or why it is invalid. Takes ownership of the body. */
 export function readBatch(
   delivery: OutboxDelivery | NotedDelivery,
   body: Uint8Array<ArrayBuffer> | null,
@@ -69,6 +70,7 @@ export function readBatch(
   if (!("birthMs" in delivery))
     return splitBatch(body, batchWritesMax) === null ? invalid : done({ writes: body, details: undefined });
   const noted = splitNotedBatch(body);
+  freeIfLong(body);
   if (noted === null) return invalid;
   const notes = noted.notes.map(({ original, ...note }) => ({
     ...note,

@@ -15,7 +15,7 @@ async function returnFleet(unpackedBytes: number): Promise<{ readonly count: num
     peak.count = Math.max(peak.count, ++now.count);
     return new Uint8Array(unpackedBytes);
   };
-  const room = new BatchRoom({ bytesMax: 16 * mebibyte, charge }, { compress: async () => null, decompress });
+  const room = new BatchRoom({ bytesMax: 64 * mebibyte, charge }, { compress: async () => null, decompress });
   const batch = { isCompressed: true, body: new Uint8Array(100), signal: new AbortController().signal };
   const run = async (): Promise<number> => {
     await new Promise(setImmediate);
