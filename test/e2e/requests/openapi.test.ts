@@ -226,6 +226,7 @@ async function runOutbox(api: DescribedClient, hubUrl: string): Promise<void> {
     JSON.parse(String(await api.call("flushOutbox", "timeout=1m&pretty", { url }))).rejected[0].id;
   const path = await rejectedId();
   await api.call("getOutbox", `after=${path}&limit=1`, { url });
+  await api.call("listOutbox", "state=rejected&limit=1", { url });
   for (const status of [200, 404]) await api.call("resendRejected", "", { url, path, status });
   await api.call("forgetRejected", "", { url, path: await rejectedId() });
   await api.call("addToOutbox", "", { url, body: ["more nonsense"] });

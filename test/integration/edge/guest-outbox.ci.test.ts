@@ -46,7 +46,7 @@ test("writes that were added offline survive a restart, and are applied in order
   expect(await flushOutbox(again)).toMatchObject({ pending: 0, bytes: 0, problem: null, rejected_count: 0 });
   expect([await rowsOf(again), await rowsOf(hub)]).toEqual(["old a b c d", "old a b c d"]);
   await again.close();
-  expect(readdirSync(fleet.path("till/outbox"))).toEqual([]);
+  expect(readdirSync(fleet.path("till/outbox"))).toEqual(["hub-time"]);
 });
 
 test("a rejected write is rolled back and kept, blocks no other, and can be sent again or forgotten", async () => {
@@ -58,8 +58,8 @@ test("a rejected write is rolled back and kept, blocks no other, and can be sent
   await addWrite(guest, insert("next"));
   const forbidden = await addWrite(guest, ["DELETE FROM t"]);
   const hub = await startHub();
-  expect((await flushOutbox(guest)).rejected).toEqual([
-    { id: soldOut, error: "CHECK constraint failed: n >= 0", body: JSON.stringify(sale) },
+  expect((await flushOutbox(guest)).rejected).toMatchObject([
+    { id: soldOut, error: "CHECK constraint failed: n >= 0", code: "SQLITE_CONSTRAINT", body: JSON.stringify(sale) },
     { id: forbidden, error: expect.stringContaining("not authorized"), body: '["DELETE FROM t"]' },
   ]);
   expect(await rowsOf(hub)).toBe("old next");
@@ -119,7 +119,7 @@ test("a database that is full or gone holds only its own writes, and a renamed o
     await hub.databases.create(name);
     await hub.database(name).execute("CREATE TABLE t(x)");
   }
-  await administer(hub, "/databases/full", '{"limits": {"bytes_max": 65536}}', "PATCH");
+  await administer(hub, "/databases/full", '{"limits": {"bytes_max": 24576}}', "PATCH");
   const guest = await openDevice(fleet, "till");
   expect(await askOutbox(guest, "POST /outbox?db=typo", insert("a"))).toMatchObject({ status: 404 });
   await hub.tokens.drop("till");
@@ -168,7 +168,9 @@ test("a write that is damaged on the device is reported, and the others arrive e
   const ids = [];
   for (const value of ["first", "second", "third"]) ids.push(await addWrite(guest, insert(value)));
   await guest.close();
-  const path = fleet.path(`till/outbox/${readdirSync(fleet.path("till/outbox"))[0]}`);
+  const path = fleet.path(
+    `till/outbox/${readdirSync(fleet.path("till/outbox")).find((name) => name.endsWith(".pending"))}`,
+  );
   writeFileSync(path, readFileSync(path, "latin1").replace("second", "sekond"), "latin1");
   rmSync(fleet.path("till/db.sqlite"));
   const hub = await startHub();
@@ -190,7 +192,7 @@ test("bad input gets a specific error at once, and changes nothing", async () =>
     ["POST /outbox", ["PRAGMA wal_checkpoint"], "400 disallowed pragma"],
     ["POST /outbox", insert("x".repeat(1024 * 1024)), "400 request body is larger than 1048576 bytes"],
     ["POST /outbox?wait", insert("a"), "400 tx, queue and wait"],
-    ["GET /outbox?after=x", undefined, "400 expected the ID"],
+    ["GET /outbox?after=x", undefined, "400 expected the next"],
     ["GET /outbox?limit=0", undefined, "400 limit must be"],
     ["DELETE /outbox/rejected/1-0-00000000", undefined, "404 the outbox has no rejected write"],
     ["DELETE /outbox/rejected/", undefined, "404 "],

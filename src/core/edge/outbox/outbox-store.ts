@@ -104,7 +104,12 @@ export class OutboxStore {
       await this.#loadFile(source, seals.get(source.secret), settled.get(source.secret) ?? 0);
       seals.delete(source.secret);
     }
-    for (const seal of seals.values()) await this.#disk.remove(seal);
+    for (const seal of seals.values()) {
+      this.#options.log(
+        `file ${seal.source.number} of the outbox is missing, which is harmless only after a crash or a run of release 0.8.0`,
+      );
+      await this.#disk.remove(seal);
+    }
   }
 
   /** The writes before the position `through` are known to be settled. */

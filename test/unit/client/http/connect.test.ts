@@ -360,6 +360,7 @@ test("a live query leaves out leading semicolons, which EXPLAIN would refuse", a
 test("the calls of the outbox, which the types declare, fail with UNSUPPORTED", async () => {
   const { db } = await client("http://a");
   await expect(db.outbox.add(["DELETE FROM t"])).rejects.toMatchObject({ code: "UNSUPPORTED" });
+  await expect(Array.fromAsync(db.outbox.list())).rejects.toMatchObject({ code: "UNSUPPORTED" });
   await expect(db.database("shop").outbox.status()).rejects.toMatchObject({ code: "UNSUPPORTED" });
 });
 

@@ -19,7 +19,7 @@ const dayMs = 24 * 3_600_000;
 async function openStore(files: FaultyFiles, rng: Rng, options: Partial<StoreOptions> = {}): Promise<OutboxStore> {
   const disk = new OutboxDisk(blockingFiles(files), dir, hasher);
   const ports = { clock: new VirtualTime(), entropy: rng };
-  const store = new OutboxStore({ disk, ports, log: (text) => expect.fail(text), ...options });
+  const store = new OutboxStore({ disk, ports, log: (text) => expect(text).not.toContain("damage"), ...options });
   await store.open();
   return store;
 }
