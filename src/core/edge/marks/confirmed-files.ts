@@ -6,6 +6,7 @@
  */
 import { isJsonObject, parseJson } from "../../base/mod.ts";
 import type { OutboxTarget } from "../../peers/wire/mod.ts";
+import type { OutboxAnswer } from "../../sql/request/mod.ts";
 import type { CopiedMark, CopiedMarks } from "./copy-reads.ts";
 
 /** It is stored as JSON, so its names are part of the data format. */
@@ -16,8 +17,10 @@ export interface ConfirmedFile {
   readonly birthMs: number | null;
   /** The number of writes that have had a verdict. */
   through: number;
-  /** The gaps that a hub of 0.8.0 has reported, which its marks don't record. */
+  /** How many writes the hub has passed over, according to its answers. The marks of 0.8.0 don't record that. */
   gapCount: number;
+  /** The position after the last of those writes. */
+  gapEnd: number;
   /** How many of the writes are known to be missing. */
   lostCount: number;
 }
@@ -39,7 +42,7 @@ const isFile = (file: unknown): boolean =>
   isJsonObject(file) &&
   /^[\da-f]{32}$/.test(String(file.hash)) &&
   isJsonObject(file.target) &&
-  [file.through, file.gapCount, file.lostCount].every(Number.isSafeInteger);
+  [file.through, file.gapCount, file.gapEnd, file.lostCount].every(Number.isSafeInteger);
 
 function isConfirmedWrites(value: unknown): value is ConfirmedWrites {
   if (!isJsonObject(value) || !Array.isArray(value.files) || !value.files.every(isFile)) return false;
@@ -58,10 +61,34 @@ export function markOf({ hash, birthMs }: ConfirmedFile, { marks, horizonMs }: C
   return marks.get(hash) ?? (mayHaveExpired ? null : { through: 0, lostCount: 0 });
 }
 
-/** Returns how many confirmed writes are missing, if the mark should have reached `dueCount`. */
-export const missingCount = ({ through, gapCount }: ConfirmedFile, mark: CopiedMark, dueCount: number): number =>
-  Math.max(mark.lostCount, gapCount) + Math.max(0, Math.min(dueCount, through) - mark.through);
+/** Notes an answer that settles writes of a file, which has `count` of them. */
+export function noteAnswer(file: ConfirmedFile, { through, lostCount, lostTotal }: OutboxAnswer, count: number): void {
+  const gapCount = lostTotal ?? file.gapCount + lostCount;
+  if (gapCount > file.gapCount) file.gapEnd = file.through;
+  file.gapCount = gapCount;
+  file.through = Math.max(file.through, Math.min(through, count));
+}
 
-/** Returns how many confirmed writes a state of the database has. */
-export const presentCount = ({ through }: ConfirmedFile, mark: CopiedMark): number =>
-  Math.min(through, mark.through) - mark.lostCount;
+/** The confirmed writes of a file that the hub lacks. */
+export interface Missing {
+  readonly count: number;
+  /** The position after the last of them. */
+  readonly end: number;
+  /** A mark with this `lostCount` has passed over them. */
+  readonly passedFrom: number;
+}
+
+/** `dueCount` is what the mark should have reached. */
+export function missingOf({ through, gapCount, gapEnd }: ConfirmedFile, mark: CopiedMark, dueCount: number): Missing {
+  const due = Math.min(dueCount, through);
+  const passedCount = Math.max(mark.lostCount, gapCount);
+  // The answer that reports a gap can arrive before the mark that records it, or not at all.
+  const reached = mark.lostCount < gapCount ? Math.max(mark.through, gapEnd) : mark.through;
+  if (due > reached) return { count: passedCount + due - reached, end: due, passedFrom: Number.POSITIVE_INFINITY };
+  return { count: passedCount, end: mark.lostCount > gapCount ? through : gapEnd, passedFrom: passedCount };
+}
+
+/** Returns how many of the last `count` missing writes a state of the copy with this mark still has. */
+export function keptCount({ end, passedFrom }: Missing, count: number, mark: CopiedMark): number {
+  return mark.lostCount >= passedFrom ? 0 : Math.max(0, count - Math.max(0, end - mark.through));
+}

@@ -17,10 +17,12 @@ import { bareOverlay, type Overlay } from "../../storage/work/mod.ts";
 import {
   type ConfirmedFile,
   type ConfirmedWrites,
+  keptCount,
+  type Missing,
   markOf,
-  missingCount,
+  missingOf,
+  noteAnswer,
   parseConfirmedWrites,
-  presentCount,
 } from "./confirmed-files.ts";
 import type { CopiedMark, CopyReads } from "./copy-reads.ts";
 
@@ -64,6 +66,14 @@ interface AnsweredFile {
 }
 
 type Marks = ReadonlyMap<ConfirmedFile, CopiedMark>;
+
+interface Finding {
+  readonly file: ConfirmedFile;
+  readonly mark: CopiedMark;
+  readonly missing: Missing;
+  /** How many of the missing writes have not been reported yet. */
+  readonly newCount: number;
+}
 
 export class LostWrites {
   readonly #options: LostWritesOptions;
@@ -119,9 +129,8 @@ export class LostWrites {
     const { files } = this.#confirmed;
     const hash = hashForOutbox("file", source.secret);
     const known = files.find((one) => one.hash === hash);
-    const file = known ?? { hash, target: source.target, birthMs, through: 0, gapCount: 0, lostCount: 0 };
-    file.through = Math.max(file.through, Math.min(answer.through, count));
-    if (answer.lostTotal === undefined) file.gapCount += answer.lostCount;
+    const file = known ?? { hash, target: source.target, birthMs, through: 0, gapCount: 0, gapEnd: 0, lostCount: 0 };
+    noteAnswer(file, answer, count);
     takeOut(files, file);
     if (files.push(file) > filesMax) files.shift();
     if (this.#pin === null && this.#host.isOpen) this.#movePin(this.#host.store.history.newest);
@@ -199,18 +208,18 @@ export class LostWrites {
     const dueCounts = new Map(this.#confirmed.files.map((file) => [file, this.#dueCounts.get(file) ?? 0]));
     const marks = await this.#marksIn();
     if (marks === null) return false;
-    const missing = new Map(
-      [...marks].map(([file, mark]) => [file, missingCount(file, mark, dueCounts.get(file) ?? 0)]),
-    );
-    const newCount = [...missing].reduce((sum, [file, count]) => sum + Math.max(0, count - file.lostCount), 0);
-    const saveError = newCount === 0 ? null : await this.#saveCopy(marks);
-    for (const [file, mark] of marks) {
-      const count = missing.get(file) ?? 0;
+    const found = [...marks].map(([file, mark]): Finding => {
+      const missing = missingOf(file, mark, dueCounts.get(file) ?? 0);
+      return { file, mark, missing, newCount: Math.max(0, missing.count - file.lostCount) };
+    });
+    const newCount = found.reduce((sum, finding) => sum + finding.newCount, 0);
+    const saveError = newCount === 0 ? null : await this.#saveCopy(found);
+    for (const { file, mark, missing } of found) {
       // The writes are back if the rollback was undone.
-      file.lostCount = mark.through >= file.through ? count : Math.max(count, file.lostCount);
+      file.lostCount = mark.through >= file.through ? missing.count : Math.max(missing.count, file.lostCount);
       this.#raiseDue(file, mark.through);
     }
-    this.#isBehind = [...marks].some(([file, mark]) => missingCount(file, mark, file.through) > file.lostCount);
+    this.#isBehind = found.some(({ file, mark }) => missingOf(file, mark, file.through).count > file.lostCount);
     if (newCount > 0) await this.#report(newCount, saveError);
     return true;
   }
@@ -244,20 +253,22 @@ export class LostWrites {
     return marks;
   }
 
-  /** Saves the newest state of the copy that has the most confirmed writes, unless that is the present one. Resolves to an error, or null. */
-  async #saveCopy(present: Marks): Promise<string | null> {
+  /** Saves the newest state of the copy that has the most of the lost writes, if any has them. Resolves to an error, or null. */
+  async #saveCopy(found: readonly Finding[]): Promise<string | null> {
     const host = this.#host;
-    const countIn = (marks: Marks | null): number =>
-      [...(marks ?? [])].reduce((sum, [file, mark]) => sum + (present.has(file) ? presentCount(file, mark) : 0), 0);
     if (this.#pin === null || !host.isOpen) return null;
     const { history } = host.store;
     const changes = history.since(this.#pin.index).slice(-searchedStatesMax);
-    let best: { readonly index: LogIndex | null; readonly count: number } = { index: null, count: countIn(present) };
+    let best = { index: this.#pin.index, count: 0 };
     for (const index of [this.#pin.index, ...changes.map((frames) => frames.index)].toReversed()) {
-      const count = host.isOpen ? countIn(await this.#marksIn(bareOverlay(history.versionAt(index)))) : 0;
+      const marks = host.isOpen ? await this.#marksIn(bareOverlay(history.versionAt(index))) : null;
+      const count = found.reduce((sum, { file, missing, newCount }) => {
+        const mark = marks?.get(file);
+        return mark === undefined ? sum : sum + keptCount(missing, newCount, mark);
+      }, 0);
       if (count > best.count) best = { index, count };
     }
-    return best.index === null ? null : host.copy.saveEarlier(best.index);
+    return best.count === 0 ? null : host.copy.saveEarlier(best.index);
   }
 
   /** While the copy lacks confirmed writes, only the hub can tell whether they are still on their way. */

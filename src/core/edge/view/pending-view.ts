@@ -22,7 +22,7 @@ import { type DraftFailure, type DraftParts, ViewDraft, type ViewedFile } from "
 const restFactor = 2;
 /** Settled writes usually reach the copy within this time, so that the hub need not be asked whether it has caught up. */
 const catchUpPauseMs = 2_000;
-const pauseMs = { busy: 20, unusable: 1_000, durable: 250, idle: 3_600_000 } as const;
+const pauseMs = { busy: 20, unusable: 1_000, poll: 250, idle: 3_600_000 } as const;
 /** The errors of so many writes are kept for their `add`. */
 const errorsMax = 10_000;
 
@@ -89,9 +89,10 @@ export class PendingView implements OverlaySource {
 
   async lease(isCurrent: boolean): Promise<Outcome<OverlayLease | null>> {
     const index = isCurrent ? this.#host.store.history.newest : logIndex(0);
-    await this.#until(() => this.reaches(index));
+    await this.#untilShown(() => this.reaches(index));
     const shown = this.#shown;
     if (this.#isOver) return failed("the node is stopping");
+    if (!this.#host.copy.isReadable) return failed(this.#host.copy.misfit ?? "this guest has no copy");
     if (shown.type === "nothing") return failed(`the pending writes can't be shown: ${shown.problem}`);
     return done(shown.type === "copy" ? null : shown.draft.overlays.lease());
   }
@@ -138,10 +139,12 @@ export class PendingView implements OverlaySource {
 
   /** Resolves once reads see the writes that the outbox has now, or can't be served at all. */
   async shown(): Promise<void> {
+    // The outbox confirms a write before the end of its operation.
+    this.outboxChanged();
     const counts = this.#files?.map((file) => [file, file.count] as const);
-    await this.#until(() => {
+    await this.#untilShown(() => {
       const shown = this.#shown;
-      if (shown.type !== "draft") return this.reaches(logIndex(0)) || !this.#host.copy.isReadable;
+      if (shown.type !== "draft") return this.reaches(logIndex(0));
       const isKept = (file: ViewedFile): boolean => this.#files?.includes(file) === true;
       return counts?.every(([file, count]) => shown.draft.countOf(file) >= count || !isKept(file)) ?? true;
     });
@@ -167,8 +170,13 @@ export class PendingView implements OverlaySource {
     return this.#isClosed || !this.#host.isOpen;
   }
 
-  async #until(isMet: () => boolean): Promise<void> {
-    while (!this.#isOver && !isMet()) await this.#conditions.until(() => this.#isOver || isMet(), pauseMs.idle);
+  async #until(isMet: () => boolean, pollMs: number = pauseMs.idle): Promise<void> {
+    while (!this.#isOver && !isMet()) await this.#conditions.until(() => this.#isOver || isMet(), pollMs);
+  }
+
+  /** No view is built while the copy is unreadable, which it can become unannounced. */
+  #untilShown(isMet: () => boolean): Promise<void> {
+    return this.#until(() => !this.#host.copy.isReadable || isMet(), pauseMs.poll);
   }
 
   #pause(delayMs: number): Promise<void> {
@@ -344,7 +352,7 @@ export class PendingView implements OverlaySource {
       await this.#until(() => this.#covered !== released);
       const counts = this.#covered;
       const { commitIndex } = host.node;
-      while (!this.#isOver && host.copy.age.durableIndex < commitIndex) await this.#pause(pauseMs.durable);
+      while (!this.#isOver && host.copy.age.durableIndex < commitIndex) await this.#pause(pauseMs.poll);
       if (this.#isOver) return;
       // The next start removes a file that is left.
       for (const [secret, count] of counts)

@@ -1,8 +1,22 @@
 import { expect, test } from "vitest";
-import { markOf, missingCount, parseConfirmedWrites } from "../../../../src/core/edge/marks/confirmed-files.ts";
+import {
+  keptCount,
+  markOf,
+  missingOf,
+  noteAnswer,
+  parseConfirmedWrites,
+} from "../../../../src/core/edge/marks/confirmed-files.ts";
 
 const hash = "0".repeat(32);
-const file = { hash, target: { type: "default" }, birthMs: 500, through: 10, gapCount: 0, lostCount: 0 } as const;
+const file = {
+  hash,
+  target: { type: "default" },
+  birthMs: 500,
+  through: 10,
+  gapCount: 0,
+  gapEnd: 0,
+  lostCount: 0,
+} as const;
 
 test.each([
   ["a copy that has them all", { through: 10, lostCount: 0 }, 10, 0],
@@ -12,11 +26,25 @@ test.each([
   ["a second loss", { through: 9, lostCount: 2 }, 10, 3],
   ["writes that the hub has lost before their answer arrived", { through: 10, lostCount: 0 }, 15, 0],
 ])("the writes that are missing in %s", (_, mark, dueCount, expected) => {
-  expect(missingCount(file, mark, dueCount)).toBe(expected);
+  expect(missingOf(file, mark, dueCount).count).toBe(expected);
 });
 
-test("a gap that a hub of 0.8.0 has reported counts, although its mark doesn't record it", () => {
-  expect(missingCount({ ...file, gapCount: 3 }, { through: 10, lostCount: 0 }, 10)).toBe(3);
+test.each([
+  ["0.8.0", undefined],
+  ["a later release", 3],
+])("a gap that a hub of %s has reported counts once, whichever state the copy is in", (_, lostTotal) => {
+  const answered = { ...file };
+  noteAnswer(answered, { through: 12, lostCount: 3, lostTotal, knownFrom: 0, rejections: [], obstacle: null }, 12);
+  const marks = [10, 7].map((through) => ({ through, lostCount: 0 }));
+  for (const mark of [...marks, { through: 12, lostCount: lostTotal ?? 0 }])
+    expect(missingOf(answered, mark, 10)).toMatchObject({ count: 3, end: 10 });
+});
+
+test("only a state from before the rollback has the lost writes, although a later one has more", () => {
+  const passed = { through: 15, lostCount: 3 };
+  const missing = missingOf(file, passed, 10);
+  const earlier = [10, 9, 7].map((through) => ({ through, lostCount: 0 }));
+  expect([...earlier, passed].map((mark) => keptCount(missing, 3, mark))).toEqual([3, 2, 0, 0]);
 });
 
 test("an absent mark means a loss, unless it may have expired", () => {
