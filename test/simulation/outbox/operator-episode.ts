@@ -11,7 +11,9 @@ const choiceOf = ({ name }: Shop): string => (name === null ? "" : `db=${name}`)
 async function keptIn({ fleet }: DeviceStage, shop: Shop): Promise<readonly RejectionRow[]> {
   const rows: RejectionRow[] = [];
   for (let after: string | null = ""; after !== null;) {
-    const page: RejectionPage = JSON.parse(await fleet.atHub(`/rejections?after=${after}&${choiceOf(shop)}`, null));
+    const reply = await fleet.send(fleet.leader, `/rejections?after=${after}&${choiceOf(shop)}`, null);
+    check(reply.type === "answer" && reply.status === 200, "a healthy hub serves every request", textOf(reply));
+    const page: RejectionPage = JSON.parse(textOf(reply));
     rows.push(...page.rejections);
     after = page.next;
   }
