@@ -266,6 +266,12 @@ const databases: readonly HttpCase[] = [
   post("/outbox", ["DELETE FROM orders"]),
   ...["flush", "rejected", "rejected/none"].map((path) => post(`/outbox/${path}`)),
   ...["held", "rejected", "rejected/none"].map((path) => call("DELETE", `/outbox/${path}`)),
+  get("/outbox/writes?state=pending"),
+  call("DELETE", "/outbox/lost"),
+  get("/rejections"),
+  post("/rejections/none"),
+  call("DELETE", "/rejections/none"),
+  call("PATCH", "/tokens/none"),
   get("/activity"),
   call("DELETE", "/activity/none"),
   // Only empty statistics are the same in every run.
