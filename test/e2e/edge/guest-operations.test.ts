@@ -22,7 +22,7 @@ async function shell(node: MemberProcess, ...lines: readonly string[]): Promise<
   return ran.stdout + ran.stderr;
 }
 
-test("any member lists the guests of all members, and a device that is switched off leaves no series", async () => {
+test("any member lists the guests of all members, and a device that is switched off is remembered", async () => {
   const cluster = await startCluster(["bun"], clusterKeyFlags());
   const hub = cluster.node(1);
   const joining = ["-join", hub.raftAddress, "-raft-non-voter"];
