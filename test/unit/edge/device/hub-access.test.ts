@@ -14,7 +14,7 @@ const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
 async function read(token: string | Buffer | null, ca: string | null = pem, ask: AskToken | null = null) {
   const dir = mkdtempSync(join(tmpdir(), "quolite-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const hub = { urls: ["wss://hub"], tokenFile: join(dir, "token"), caFile: join(dir, "ca") };
+  const hub = { urls: ["wss://hub"], tokenFile: join(dir, "token"), caFile: join(dir, "ca"), showsOutbox: false };
   if (token !== null) writeFileSync(hub.tokenFile, token);
   if (ca !== null) writeFileSync(hub.caFile, ca);
   const credentials = new HubCredentials(hub, ask, { ...ports, log: { log: () => undefined } });
