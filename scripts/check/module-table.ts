@@ -434,8 +434,18 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["peers/wire", "cluster/host", "cluster/replication"],
   },
   "edge/view": {
-    modules: ["base", "base/streams", "auth", "sql/kinds", "sql/results", "sql/request", "storage/work", "service"],
-    types: ["ports", "storage/threads", "cluster/host", "edge/marks"],
+    modules: [
+      "base",
+      "base/streams",
+      "ports",
+      "auth",
+      "sql/kinds",
+      "sql/results",
+      "sql/request",
+      "storage/work",
+      "service",
+    ],
+    types: ["storage/threads", "cluster/host", "edge/marks"],
   },
   "edge/outbox": {
     modules: ["base", "base/streams", "ports", "sql/words", "sql/results", "sql/request", "peers/wire", "edge/device"],

@@ -61,7 +61,8 @@ export class GuestOutbox {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#view.close(), this.#losses.close(), (await this.#outbox)?.close()]);
+    await this.#view.close();
+    await Promise.all([this.#losses.close(), (await this.#outbox)?.close()]);
   }
 
   get #dir(): string {

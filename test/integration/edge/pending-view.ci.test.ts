@@ -75,7 +75,8 @@ test("reads and live queries see pending writes, through a restart, until the hu
   await connect();
   expect(await again.outbox.flush()).toMatchObject({ pending: 0, rejectedCount: 3 });
   expect(await firstValue(again, soldSql)).toBe("a c other");
-  await expect.poll(() => readdirSync(fleet.path("till/outbox")).join()).not.toContain(".pending");
+  await again.close();
+  expect(readdirSync(fleet.path("till/outbox")).join()).not.toContain(".pending");
   expect(readdirSync(fleet.path("till")).join()).not.toContain("overlay");
 });
 

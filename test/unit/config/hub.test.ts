@@ -38,6 +38,7 @@ test.for([
   [`-hub-token=qlt_${"5e".repeat(16)}`, "the path of a file"],
   ["-join=hub:4002", "-join is for members"],
   ["-cluster-key=key", "-cluster-key is for members"],
+  ["-outbox-visible -http-threads=2", "would not see pending writes"],
   ["-http-cert=auto", "give it a certificate"],
   ["-auth-jwt-key=key.pem", "need -auth"],
   ["-http-addr=box:4001", "or it needs -auth"],

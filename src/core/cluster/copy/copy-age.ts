@@ -32,6 +32,7 @@ export class CopyAge {
   #saved: CommitMark | null = null;
   /** `saving-outdated`: something has changed since the save began. */
   #state: "idle" | "waiting" | "saving" | "saving-outdated" | "closed" = "idle";
+  #cancelSave = (): void => {};
 
   constructor(owner: AgedNode, ports: CopyPorts) {
     this.#owner = owner;
@@ -86,6 +87,13 @@ export class CopyAge {
     if (isOutdated) this.#changed();
   }
 
+  /** Saves a mark that is waiting for its turn. */
+  saveNow(): void {
+    if (this.#state !== "waiting") return;
+    this.#cancelSave();
+    this.#save();
+  }
+
   /** Saves the last mark. Call it before the engine stops. */
   close(): void {
     this.#save();
@@ -108,7 +116,7 @@ export class CopyAge {
     if (this.#state === "saving") this.#state = "saving-outdated";
     if (this.#state !== "idle" || !this.#needsMark) return;
     this.#state = "waiting";
-    this.#ports.timers.after(saveAfterMs, () => this.#save());
+    this.#cancelSave = this.#ports.timers.after(saveAfterMs, () => this.#save());
   }
 
   #save(): void {

@@ -12,7 +12,7 @@ import { hashForOutbox } from "../../auth/mod.ts";
 import { done, failed, type LogIndex, logIndex, messageOf, type Outcome } from "../../base/mod.ts";
 import { Conditions } from "../../base/streams/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
-import type { RuntimePorts } from "../../ports/mod.ts";
+import { delay, type RuntimePorts } from "../../ports/mod.ts";
 import type { OverlayLease, OverlaySource } from "../../storage/threads/mod.ts";
 import { bareOverlay, overlayName } from "../../storage/work/mod.ts";
 import { OverlayHistory } from "./overlay-history.ts";
@@ -23,6 +23,8 @@ const restFactor = 2;
 /** Settled writes usually reach the copy within this time, so that the hub need not be asked whether it has caught up. */
 const catchUpPauseMs = 2_000;
 const pauseMs = { busy: 20, unusable: 1_000, poll: 250, idle: 3_600_000 } as const;
+/** A stop waits no longer for a disk that hangs. */
+const closeMsMax = 2_000;
 /** The errors of so many writes are kept for their `add`. */
 const errorsMax = 10_000;
 
@@ -53,7 +55,7 @@ export class PendingView implements OverlaySource {
   readonly #host: NodeHost;
   readonly #conditions: Conditions;
   readonly #watchers = new Set<() => void>();
-  readonly #building: Promise<void>;
+  readonly #running: Promise<unknown>;
   #shown: Shown = { type: "nothing", problem: null };
   #next: { readonly draft: ViewDraft; readonly beganMs: number } | null = null;
   /** The outbox's files, as of its last change. */
@@ -76,9 +78,8 @@ export class PendingView implements OverlaySource {
     this.#conditions = new Conditions(ports.timers);
     host.committedEntries.watch(this.#conditions.check);
     host.cluster.watch(this.#conditions.check);
-    this.#building = this.#build().catch(failed);
+    this.#running = Promise.all([this.#build(), this.#releaseCovered()]).catch(failed);
     this.#askHub().catch(failed);
-    this.#releaseCovered().catch(failed);
   }
 
   // What reads need
@@ -158,10 +159,14 @@ export class PendingView implements OverlaySource {
     return this.#errors.get(id) ?? null;
   }
 
-  close(): Promise<void> {
+  /** Call it while the outbox is still open. */
+  async close(): Promise<void> {
     this.#isClosed = true;
     this.#conditions.check();
-    return this.#building;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancelTimer = this.#options.ports.timers.after(closeMsMax, resolve);
+    await Promise.race([this.#running, promise]);
+    cancelTimer();
   }
 
   // Building
@@ -345,19 +350,28 @@ export class PendingView implements OverlaySource {
     }
   }
 
+  /** Also runs a last time at the close, or a program that is started for each write would leave a file each time. */
   async #releaseCovered(): Promise<void> {
-    const host = this.#host;
     let released = this.#covered;
-    while (!this.#isOver) {
+    for (;;) {
       await this.#until(() => this.#covered !== released);
       const counts = this.#covered;
-      const { commitIndex } = host.node;
-      while (!this.#isOver && host.copy.age.durableIndex < commitIndex) await this.#pause(pauseMs.poll);
-      if (this.#isOver) return;
+      if (counts === released || !(await this.#untilDurable())) return;
       // The next start removes a file that is left.
       for (const [secret, count] of counts)
         if (count !== released.get(secret)) await this.#options.release(secret, count).catch(() => undefined);
       released = counts;
     }
+  }
+
+  /** Resolves once the copy would be no older than now after a power cut, or to false if the node ends first. */
+  async #untilDurable(): Promise<boolean> {
+    const host = this.#host;
+    const { commitIndex } = host.node;
+    while (host.isOpen && host.copy.age.durableIndex < commitIndex) {
+      if (this.#isClosed) host.copy.age.saveNow();
+      await (this.#isClosed ? delay(this.#options.ports.timers, pauseMs.busy) : this.#pause(pauseMs.poll));
+    }
+    return host.isOpen;
   }
 }
