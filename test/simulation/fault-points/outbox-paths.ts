@@ -7,6 +7,8 @@ import type { Batch } from "./device.ts";
 import type { Path } from "./path.ts";
 
 const missingTable = "no such table: missing";
+/** A quota is a lasting obstacle for a write that is too large for a database with some room left. */
+const exceedsQuota = /doesn't fit into the \d{5,} bytes that are left/;
 
 /** One write of a batch, with the set of the scenario's statements that it stores. */
 interface Write {
@@ -30,7 +32,7 @@ function setOf({ through, rejections }: OutboxAnswer, writes: readonly Write[], 
     const error = rejections.find(({ position }) => position === at)?.error;
     if (error === undefined && set === 0) throw new Violation("a failing write is rejected", `write ${at}`);
     if (error === undefined) stored |= set;
-    else if (!isLastTry && !(set === 0 && error.includes(missingTable)))
+    else if (!isLastTry && !exceedsQuota.test(error) && !(set === 0 && error.includes(missingTable)))
       throw new Violation("a passing obstacle rejects nothing", `write ${at}: ${error}`);
   }
   return stored;
@@ -63,7 +65,10 @@ const outbox =
         throw new Violation("a mark keeps what its answers have said", JSON.stringify({ answers, mark }));
       return [setOf(mark, writes, isLastTry)];
     };
-    return { claim };
+    const tooLarge = answers
+      .flatMap(({ rejections }) => rejections)
+      .reduce((set, { position, error }) => set | (exceedsQuota.test(error) ? (writes[position]?.set ?? 0) : 0), 0);
+    return { claim, tooLarge };
   };
 
 const usual = { isGuest: true, takesRules: true, retry: "always" } as const;

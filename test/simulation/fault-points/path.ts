@@ -29,6 +29,8 @@ export interface Report {
   readonly claim: Claim | (() => Promise<Claim>);
   /** True if the manual promises that the statements which ended before a time limit are stored. */
   readonly keepsEarlier?: boolean;
+  /** The set of statements that were rejected for good as too large for the quota, so that no retry applies them. */
+  readonly tooLarge?: number;
   /** Runs a write on the same stream, once the fault is gone. */
   goOn?(sql: string): Promise<Verdict>;
 }

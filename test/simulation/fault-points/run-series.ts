@@ -214,9 +214,10 @@ class SeriesRun {
   async #retry(stored: number): Promise<void> {
     const { path, workload } = this.#series;
     this.stage.cluster.note("the client retries");
-    const afterRetry = await this.#checkData(await path.run(this.#client(new AbortController().signal, null)));
+    const report = await path.run(this.#client(new AbortController().signal, null));
+    const afterRetry = await this.#checkData(report);
     const count = workload.statements.length;
-    const expected = stored !== 0 && path.retry === "key" ? stored : firstOf(count);
+    const expected = stored !== 0 && path.retry === "key" ? stored : firstOf(count) & ~(report.tooLarge ?? 0);
     if (afterRetry !== expected)
       throw new Violation("a retry applies once", `${shown(stored, count)} has become ${shown(afterRetry, count)}`);
   }
