@@ -10,8 +10,10 @@ import { NothingWritten, type OutboxDisk } from "./outbox-disk.ts";
 const stepBytes = 64 * 1024;
 /** The largest file of pending writes, all of which may be rejected before it is deleted. */
 const copiedBytesMax = 2 * 1024 * 1024;
-/** A usual error message, by which a write grows when it is rejected. An applied write's key takes less. */
-const verdictBytes = 160;
+/** What a write grows by when it is rejected with a short error, with its share of a block. An applied write's key takes less. */
+const verdictBytes = 256;
+/** An error that is stored in the reserve's room is cut to this length. */
+export const shortErrorBytes = 100;
 /** Covers the rounding of a file to whole blocks, and its entry in the directory. */
 const slackBytes = 16 * 1024;
 
@@ -40,10 +42,10 @@ export class DiskReserve {
   }
 
   /** Runs a step that takes about this much room, and frees parts of the reserve for as long as it finds the disk full. */
-  async spend(bytes: number, step: () => Promise<void>): Promise<void> {
-    for (;;) {
+  async spend(bytes: number, step: (isFull: boolean) => Promise<void>): Promise<void> {
+    for (let isFull = false; ; isFull = true) {
       try {
-        return await step();
+        return await step(isFull);
       } catch (error) {
         if (!(error instanceof NothingWritten && isDiskFull(error.cause))) throw error;
         const sizeBytes = await this.#size();

@@ -11,7 +11,7 @@ import { takeOut } from "../../base/mod.ts";
 import type { OutboxCounts, OutboxTarget } from "../../peers/wire/mod.ts";
 import { type Clock, type Entropy, randomHex } from "../../ports/mod.ts";
 import type { Rejection } from "../../sql/request/mod.ts";
-import { type Backlog, DiskReserve } from "./disk-reserve.ts";
+import { type Backlog, DiskReserve, shortErrorBytes } from "./disk-reserve.ts";
 import { type FileName, laneOf, parseName, type SealName, type Source } from "./file-names.ts";
 import { HubTime } from "./hub-time.ts";
 import { asNothingWritten, NothingWritten, type OutboxDisk } from "./outbox-disk.ts";
@@ -288,9 +288,13 @@ export class OutboxStore {
     }
     await this.#remember(applied);
     if (rejected.length > 0) {
-      const bytes = rejected.reduce((sum, { body, verdict }) => sum + body.length + verdict.error.length, 0);
-      await this.#reserve.spend(bytes, () =>
-        this.#rejected.keep(file.source, file.settledCount + writes.length, rejected),
+      const bytes = rejected.reduce((sum, { body }) => sum + body.length + shortErrorBytes, 0);
+      await this.#reserve.spend(bytes, (isFull) =>
+        this.#rejected.keep(
+          file.source,
+          file.settledCount + writes.length,
+          isFull ? rejected.map(shortened) : rejected,
+        ),
       );
     }
     // The hub would report a rejection again, even after it has been sent again or forgotten.
@@ -359,6 +363,12 @@ export class OutboxStore {
     const isIdle = backlog.count === 0 && own.size === 0;
     await (isIdle ? this.#reserve.remove() : this.#reserve.fit(backlog)).catch(() => undefined);
   }
+}
+
+function shortened(write: RejectedWrite): RejectedWrite {
+  const { error } = write.verdict;
+  const { read } = new TextEncoder().encodeInto(error, new Uint8Array(shortErrorBytes));
+  return read === error.length ? write : { ...write, verdict: { ...write.verdict, error: `${error.slice(0, read)}…` } };
 }
 
 const asDamaged = (write: PendingWrite): RejectedWrite => ({

@@ -14,6 +14,8 @@ export interface Verdict {
 
 interface RejectedNote extends StoredNote, Verdict {
   readonly position: number;
+  /** Takes the place of `origin` if the write was first added here, which saves room. */
+  readonly birthMs?: number | null | undefined;
 }
 
 export interface RejectedWrite extends StoredWrite {
@@ -89,12 +91,8 @@ export class RejectedWrites {
     const disk = this.#disk;
     const name: RejectedName = { type: "rejected", source, through };
     const records = disk.recordsOf(source);
-    const encoded = writes.map(({ position, note, verdict, body }, nth) =>
-      records.encode(
-        { note: JSON.stringify({ position, ...note, ...verdict } satisfies RejectedNote), body },
-        nth,
-        nth,
-      ),
+    const encoded = writes.map((write, nth) =>
+      records.encode({ note: JSON.stringify(noteOf(write)), body: write.body }, nth, nth),
     );
     const bytes = joinBytes([...encoded, records.seal(writes.length)]);
     await disk.replace(disk.pathOf(name), bytes);
@@ -180,11 +178,22 @@ export class RejectedWrites {
   }
 }
 
+function noteOf(write: RejectedWrite): RejectedNote {
+  const { position, note, verdict } = write;
+  if (write.id !== placeTextOf(write)) return { position, ...note, ...verdict };
+  return { position, ...note, ...verdict, origin: undefined, birthMs: note.origin?.birthMs };
+}
+
 function writesOf(source: Source, entries: readonly Entry[]): readonly (RejectedWrite & Pick<Entry, "offset">)[] {
   return entries
     .filter(({ state }) => state === "open")
     .map(({ note, body, offset }) => {
-      const { position, error, code, isDamaged, ...noted }: RejectedNote = JSON.parse(note);
-      return { ...storedWrite(source, position, noted, body), verdict: { error, code, isDamaged }, offset };
+      const { position, birthMs = null, error, code, isDamaged, ...noted }: RejectedNote = JSON.parse(note);
+      const origin = noted.origin ?? { number: source.number, secret: source.secret, position, birthMs };
+      return {
+        ...storedWrite(source, position, { ...noted, origin }, body),
+        verdict: { error, code, isDamaged },
+        offset,
+      };
     });
 }

@@ -20,7 +20,7 @@ export interface StoredNote {
   /** Unix time by the device's clock. Release 0.8.0 didn't store it. */
   readonly addedMs?: number | undefined;
   readonly key?: WriteKey | undefined;
-  /** Present once the write has been rejected, unless that was under release 0.8.0. */
+  /** Present once the write has been rejected, unless release 0.8.0 has resent it. */
   readonly origin?: Origin | undefined;
   /** Set once the write has been rejected by a hub that keeps it, so that an operator may retry it. */
   readonly isKeptAtHub?: boolean | undefined;

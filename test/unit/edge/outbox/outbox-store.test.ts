@@ -204,7 +204,8 @@ test.each([
         (_, nth) => file.settledCount + nth,
       );
       const rejections = positions.filter((position) => position % every === 0);
-      await store.settle(file, file.settledCount + positions.length, failing(...rejections));
+      const verdicts = rejections.map((position) => ({ position, error: "e".repeat(500), code: "SQLITE_CONSTRAINT" }));
+      await store.settle(file, file.settledCount + positions.length, verdicts);
     }
     expect(store.counts.rejected).toBe(count / every);
   },

@@ -41,6 +41,7 @@ const full: Hub = () => ({ count: 0, rejections: [], obstacle: { message: "full"
 class Device {
   readonly files: FaultyFiles;
   readonly time = new VirtualTime();
+  readonly stop = new AbortController();
   readonly outbox: Outbox;
   readonly deliveries: NotedDelivery[] = [];
   readonly notes: WriteNote[] = [];
@@ -60,7 +61,7 @@ class Device {
     this.files = files;
     const { time } = this;
     const { run } = blockingFiles(this.files);
-    const stop = new AbortController();
+    const { stop } = this;
     onTestFinished(() => stop.abort());
     const receives = async (_: unknown, waitMsMax: number): Promise<boolean> => {
       const waitMs = Math.min(waitMsMax, this.copiedAtMs - time.nowMs());
@@ -303,6 +304,7 @@ test("the tries of a slow write add up over the starts of a short-lived program"
     const device = new Device({}, files);
     if (start === 0) await device.add("slow");
     await device.link(slow);
+    device.stop.abort();
     await device.outbox.close();
     lastTries.push(...device.deliveries.map(({ isLastTry }) => isLastTry));
   }
