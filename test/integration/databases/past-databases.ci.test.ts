@@ -7,7 +7,7 @@ import { adminToken } from "../../support/cluster-key.ts";
 import { administer, EmbeddedFleet, freeAddress, rowsOf } from "../../support/embedded-fleet.ts";
 
 /** Restarts the hub with a backup that has the tenant `cafe` with the row `tea`, and returns a time of that state. */
-async function withBackup(moreOptions = async (_fleet) => ({})) {
+async function withBackup<Options>(moreOptions: (fleet: EmbeddedFleet) => Promise<Options>) {
   const { fleet, hub: first } = await EmbeddedFleet.start();
   await (await first.databases.create("cafe", { limits: { bytesMax: 9e6 } })).exec(
     "CREATE TABLE t(x); INSERT INTO t VALUES('tea'); CREATE TABLE big AS SELECT randomblob(2500000) AS b",
@@ -20,7 +20,7 @@ async function withBackup(moreOptions = async (_fleet) => ({})) {
   return { fleet, options, at };
 }
 
-const failure = (code, text) => ({ code, message: expect.stringContaining(text) });
+const failure = (code: string, text: string) => ({ code, message: expect.stringContaining(text) });
 
 test("a follower copies a tenant as it was, through a rename, and never one that was dropped", async () => {
   const { fleet, options, at } = await withBackup(async () => ({ raftAddr: await freeAddress() }));
@@ -33,13 +33,13 @@ test("a follower copies a tenant as it was, through a rename, and never one that
   await hub.databases.rename("cafe", "bar");
 
   const past = await client.databases.create("before", { from: "bar", at });
-  expect(past.past.at.getTime()).toBeLessThan(at.getTime());
+  expect(past.past?.at.getTime()).toBeLessThan(at.getTime());
   const bar = hub.database("bar");
   await bar.batch(["ATTACH 'before' AS past", "INSERT INTO main.t SELECT x FROM past.t"]);
   expect(await rowsOf(bar)).toBe("cake tea");
   const sameBlob = "SELECT (SELECT b FROM main.big) = (SELECT b FROM past.big) AS same";
-  expect((await bar.batch(["ATTACH 'before' AS past", sameBlob]))[1].rows).toEqual([{ same: 1 }]);
-  expect((await hub.databases.get("before")).limits).toEqual({ bytesMax: 9e6 });
+  expect((await bar.batch(["ATTACH 'before' AS past", sameBlob]))[1]?.rows).toEqual([{ same: 1 }]);
+  expect((await hub.databases.get("before"))?.limits).toEqual({ bytesMax: 9e6 });
 
   await hub.databases.drop("bar");
   await administer(hub, "/erase", "");
@@ -53,7 +53,7 @@ test("a follower copies a tenant as it was, through a rename, and never one that
     ["again", { from: "cafe", at: "2020-01-08 13:55:00" }, failure("ARGS_INVALID", "time zone")],
     ["again", { from: "cafe", at: "2020-01-08 13:55:00 +01" }, failure("ARGS_INVALID", "the oldest state")],
     ["again", { from: "cafe", at: "2999-01-08T13:55:00Z" }, failure("ARGS_INVALID", "in the future")],
-  ];
+  ] as const;
   for (const db of [hub, client])
     for (const [name, given, error] of cases)
       await expect(db.databases.create(name, given)).rejects.toMatchObject(error);
@@ -66,7 +66,7 @@ test("the past needs a backup, and the private key if that is encrypted", async 
   const { fleet, options, at } = await withBackup(async (fleet) => ({
     backupRecipients: fleet.write("recipients", await identityToRecipient(secret)),
   }));
-  const attempt = async (nodeOptions) => {
+  const attempt = async (nodeOptions: object) => {
     const hub = await fleet.hub("hub", nodeOptions);
     return hub.databases
       .create("before", { from: "cafe", at })

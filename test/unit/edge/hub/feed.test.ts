@@ -20,13 +20,15 @@ test("eight guests of both kinds together begin to copy, and the others wait unt
     offer: async () => ({}),
     outlook: () => ({ lagMs: 0 }),
   };
-  for (const { prototype } of [LogSource, DatabaseSource]) vi.spyOn(prototype, "locate").mockResolvedValue(cursor);
+  for (const { prototype } of [LogSource, DatabaseSource])
+    vi.spyOn(prototype, "locate").mockResolvedValue(cursor as never);
   const host = { cluster: { leader: "n1", watch() {} }, committedEntries: { watch() {} }, copy: { age: { ms: 0 } } };
-  const feed = new Feed({ host, memory: { bytesMax: 2 ** 20 }, guests: () => 12 }, fakePorts);
+  const feed = new Feed({ host, memory: { bytesMax: 2 ** 20 }, guests: () => 12 } as never, fakePorts as never);
   let copies = 0;
-  const join = async (database) => {
+  const join = async (database: object | null) => {
     const guest = { database, gone: new StopSwitch(), progress: new GuestProgress() };
-    while ((await feed.follow(guest, { state: "idle" })).value.news.type !== "snapshot");
+    const follow = async () => JSON.stringify(await feed.follow(guest as never, { state: "idle" } as never));
+    while (!(await follow()).includes("snapshot"));
     copies++;
   };
   for (let pair = 0; pair < 6; pair++) for (const database of [null, { name: "shop" }]) void join(database);

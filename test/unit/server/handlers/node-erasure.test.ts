@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CopyErasure } from "../../../../src/core/cluster/copy/mod.ts";
 import { NodeErasure } from "../../../../src/core/server/handlers/mod.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
@@ -28,7 +29,14 @@ async function verdictOn(own: number, through: number | string): Promise<unknown
     },
   } as unknown as Host;
   const log = { log: () => undefined };
-  const erasure = new NodeErasure(host, { ...ports, files, log, dir: "/data", stopping: AbortSignal.abort() });
+  const erasure = new NodeErasure(host, {
+    ...ports,
+    files,
+    log,
+    dir: "/data",
+    stopping: AbortSignal.abort(),
+    past: { ended: async () => {} },
+  });
   start();
   return (await erasure.verdicts())[1];
 }
@@ -53,4 +61,28 @@ test.each([
   { own: 40, through: 90, verdict: pending },
 ])("a member at erasure $through, under a leader at $own: $verdict.type", async ({ own, through, verdict }) => {
   expect(await verdictOn(own, through)).toEqual(verdict);
+});
+
+test("an erasure waits for a copy of the past, whose temporary file has all tenants", async () => {
+  const savedCopies = vi.spyOn(CopyErasure.prototype, "erase").mockResolvedValue(true);
+  onTestFinished(() => savedCopies.mockRestore());
+  const host = {
+    cluster: { watch: queueMicrotask },
+    node: { checkpointIndex: 0, commitIndex: 50 },
+    store: {
+      settings: { restarts: 0, current: { erasure: 40 }, watch() {} },
+      history: { lastLoad: 0 },
+      watchLoads() {},
+    },
+    eraser: { eraseLog: async () => true, eraseRows: async () => true },
+    isOpen: true,
+  } as unknown as Host;
+  const copying = Promise.withResolvers<void>();
+  const past = { ended: vi.fn(() => copying.promise) };
+  const parts = { files: new FaultyFiles(), log: { log() {} }, dir: "/data", stopping: new AbortController().signal };
+  const erasure = new NodeErasure(host, { ...ports, ...parts, past });
+  await expect.poll(() => past.ended).toHaveBeenCalled();
+  expect(erasure.isDone).toBe(false);
+  copying.resolve();
+  await expect.poll(() => erasure.isDone).toBe(true);
 });
