@@ -227,7 +227,8 @@ async function runOutbox(api: DescribedClient, hubUrl: string): Promise<void> {
   const path = await rejectedId();
   await api.call("getOutbox", `after=${path}&limit=1`, { url });
   await api.call("listOutbox", "state=rejected&limit=1", { url });
-  for (const status of [200, 404]) await api.call("resendRejected", "", { url, path, status, body: ["nonsense"] });
+  await api.call("resendRejected", "", { url, path, body: ["nonsense"] });
+  await api.call("resendRejected", "", { url, path: "none", status: 404 });
   await api.call("forgetRejected", "", { url, path: await rejectedId() });
   await api.call("addToOutbox", "", { url, body: ["more nonsense"] });
   const otherId = await rejectedId();
