@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { expect, test, vi } from "vitest";
 import { open as connect } from "../../../src/runtime/web/client.ts";
 import { administer, EmbeddedFleet } from "../../support/embedded-fleet.ts";
+import { variant } from "../../support/variants.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -88,23 +89,26 @@ test("a rejected write is hidden from table rules, other tenants and copies, and
   await cafe.rejections.retry(id);
 });
 
-test("writes above the hub's body limit or its quota hold up no others, and pages of large writes are short", async () => {
-  const { hub, cafe, openTill, ask } = await startShop({ httpBodyMax: 100_000 });
-  const till = await openTill();
-  const large = randomBytes(600_000).toString("base64");
-  for (let nth = 0; nth < 4; nth++) await till.outbox.add([["INSERT INTO missing VALUES(?)", large]]);
-  await till.outbox.flush();
-  const page = JSON.parse((await ask({}, "GET", "/rejections?db=cafe")).slice(4));
-  expect([page.rejections.length, page.next]).toEqual([3, "3"]);
-  for await (const { id, statements } of cafe.rejections.list()) {
-    expect(statements).toEqual([["INSERT INTO missing VALUES(?)", large]]);
-    await cafe.rejections.discard(id);
-  }
+variant(
+  "writes above the hub's body limit or its quota hold up no others, and pages of large writes are short",
+  async () => {
+    const { hub, cafe, openTill, ask } = await startShop({ httpBodyMax: 100_000 });
+    const till = await openTill();
+    const large = randomBytes(600_000).toString("base64");
+    for (let nth = 0; nth < 4; nth++) await till.outbox.add([["INSERT INTO missing VALUES(?)", large]]);
+    await till.outbox.flush();
+    const page = JSON.parse((await ask({}, "GET", "/rejections?db=cafe")).slice(4));
+    expect([page.rejections.length, page.next]).toEqual([3, "3"]);
+    for await (const { id, statements } of cafe.rejections.list()) {
+      expect(statements).toEqual([["INSERT INTO missing VALUES(?)", large]]);
+      await cafe.rejections.discard(id);
+    }
 
-  await administer(hub, "/databases/cafe", '{"limits": {"bytes_max": 200000}}', "PATCH");
-  const { id } = await till.outbox.add(["INSERT INTO sales VALUES(zeroblob(9000000))"]);
-  await till.outbox.add([["INSERT INTO sales VALUES(?)", "tea"]]);
-  await till.outbox.flush();
-  expect(await cafe.query("SELECT item FROM sales")).toEqual([{ item: "tea" }]);
-  expect(await Array.fromAsync(cafe.rejections.list())).toMatchObject([{ id, code: "SQLITE_FULL" }]);
-});
+    await administer(hub, "/databases/cafe", '{"limits": {"bytes_max": 200000}}', "PATCH");
+    const { id } = await till.outbox.add(["INSERT INTO sales VALUES(zeroblob(9000000))"]);
+    await till.outbox.add([["INSERT INTO sales VALUES(?)", "tea"]]);
+    await till.outbox.flush();
+    expect(await cafe.query("SELECT item FROM sales")).toEqual([{ item: "tea" }]);
+    expect(await Array.fromAsync(cafe.rejections.list())).toMatchObject([{ id, code: "SQLITE_FULL" }]);
+  },
+);
