@@ -79,10 +79,8 @@ function known<Options extends object>(options: Options | undefined, names: read
   const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
   const unknown = isObject ? Object.keys(options).find((name) => !names.includes(name)) : undefined;
   if (isObject && unknown === undefined) return options;
-  throw failure(
-    "ARGS_INVALID",
-    `expected an object with the options ${names.join(", ")}, found ${unknown ?? "no object"}`,
-  );
+  const mistake = isObject ? `there is no option ${unknown}` : "the options must be an object";
+  throw failure("ARGS_INVALID", `${mistake}: this call takes { ${names.join(", ")} }`);
 }
 
 async function* allWrites(send: Send, options: Parameters<Outbox["list"]>[0]): AsyncGenerator<OutboxWrite> {
@@ -135,6 +133,10 @@ function batchStatementOf(statement: OutboxStatement): BatchStatement {
   if ("getQuery" in statement) return withValues(statement.getQuery());
   if ("isRawBuilder" in statement)
     throw failure("ARGS_INVALID", "Kysely's sql template has no dialect yet: pass the result of its compile(kysely)");
+  if ("queryChunks" in statement)
+    throw failure("ARGS_INVALID", "Drizzle's sql template has no dialect yet: pass it to run(), and don't await that");
+  if ("then" in statement)
+    throw failure("ARGS_INVALID", "expected a query that has not been run, found a promise: don't call execute()");
   const compiled = "compile" in statement ? statement.compile() : statement;
   return "parameters" in compiled ? ([compiled.sql, ...compiled.parameters] as BatchStatement) : compiled;
 }

@@ -26,6 +26,7 @@ test("over HTTP, a write is added once for its key, watched, and resent with oth
   const again = await add(wrong);
   expect([await again.json(), again.headers.get("Idempotency-Replayed")]).toMatchObject([{ id }, "true"]);
   expect([(await add('["SELECT 1"]')).status, (await add(wrong, "k".repeat(256))).status]).toEqual([422, 400]);
+  expect(await askOutbox(guest, "POST /outbox?key=sale-1", ["SELECT 1"])).toMatchObject({ status: 400 });
   expect((await outboxJson(guest, "GET /outbox/writes")).writes).toEqual([
     {
       id,
@@ -66,6 +67,8 @@ test("the library takes queries in the shapes of ORMs, and an image drops what i
   const { id } = await guest.outbox.add(queries, { key: "sale-1" });
   for (const options of [{ idempotencyKey: "a" }, { key: "" }, "a"])
     await expect(guest.outbox.add(queries, options as never)).rejects.toMatchObject({ code: "ARGS_INVALID" });
+  await expect(guest.outbox.add([{ queryChunks: [] } as never])).rejects.toThrow("Drizzle's sql template");
+  await expect(guest.outbox.add([Promise.resolve() as never])).rejects.toThrow("found a promise");
   expect(await Array.fromAsync(guest.outbox.list())).toMatchObject([{ id, key: "sale-1", state: "pending" }]);
   const snapshots = Array.fromAsync(guest.outbox.watch({ state: "pending" }));
   const hub = await fleet.hub("hub");
