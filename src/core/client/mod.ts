@@ -43,6 +43,7 @@ export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export type { Plan, RunnerOptions } from "./migrations/mod.ts";
 export { openMountResponse } from "./open-mount.ts";
 export { rejectionFailure } from "./rejections.ts";
+export type { TokenOverHttp } from "./tokens.ts";
 export { tokenFailure } from "./tokens.ts";
 export { TransactionQueue, tooManyWaiting } from "./transaction-queue.ts";
 export {

@@ -28,6 +28,26 @@ const plainData = (value: object): object => JSON.parse(JSON.stringify(value, ke
 const changesIn = (changes: object | undefined): object =>
   plainData(Object.fromEntries(Object.entries(changes ?? {}).filter(([, value]) => value !== undefined)));
 
+/** A token as the HTTP API spells it. */
+export interface TokenOverHttp extends Omit<TokenInfo, "overlapEnds" | "seen"> {
+  readonly overlap_ends?: string;
+  readonly seen?: {
+    readonly at: string;
+    readonly connected: boolean;
+    readonly outbox_pending: number | null;
+    readonly outbox_rejected: number | null;
+  };
+}
+
+function infoOf<T extends TokenOverHttp>({ overlap_ends, seen, ...rest }: T) {
+  const { at = "", connected = false, outbox_pending = null, outbox_rejected = null } = seen ?? {};
+  return {
+    ...rest,
+    ...(overlap_ends !== undefined && { overlapEnds: overlap_ends }),
+    ...(seen && { seen: { at, connected, outboxPending: outbox_pending, outboxRejected: outbox_rejected } }),
+  };
+}
+
 /** See `Tokens`. The node validates the options. */
 export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, database?: string): Tokens {
   async function ask<T>(request: TokenRequest): Promise<T> {
@@ -45,15 +65,17 @@ export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, da
       const bound = database === undefined ? { ...options } : { ...options, db: options?.db ?? database };
       return ask({ type: "create", name, body: plainData(bound) });
     },
-    update: async (name, changes) => ask({ type: "change", name, db: database, body: changesIn(changes) }),
+    update: async (name, changes) =>
+      infoOf(await ask<TokenOverHttp>({ type: "change", name, db: database, body: changesIn(changes) })),
     async rotate(name, options) {
       const { overlap = null, ...changes } = { ...options };
-      return ask({ type: "change", name, db: database, body: changesIn({ ...changes, rotate: overlap }) });
+      const body = changesIn({ ...changes, rotate: overlap });
+      return infoOf(await ask<TokenOverHttp & { secret: string }>({ type: "change", name, db: database, body }));
     },
     async *list({ db = database } = {}) {
       for (let after: string | null = ""; after !== null;) {
-        const page: { tokens: TokenInfo[]; next: string | null } = await ask({ type: "list", db, after });
-        yield* page.tokens;
+        const page: { tokens: TokenOverHttp[]; next: string | null } = await ask({ type: "list", db, after });
+        yield* page.tokens.map(infoOf);
         after = page.next;
       }
     },

@@ -14,6 +14,10 @@ import type { Built, NodeBase } from "./node-stages.ts";
 /** A till adds a write every few minutes, and should not wait for a thread to start each time. */
 const threadIdleMs = 3_600_000;
 const noTarget = unavailable("this guest has to reach its hub first, to learn which database its writes are for");
+const mayBeLost = refusal(
+  "CONFLICT",
+  "the write with this idempotency key was applied, but the hub has since lost writes: check whether it is there, and if not, add it under a new key",
+);
 
 /** Connects an outbox to the rest of a guest. A guest that has never used its outbox starts no thread for it. */
 export class GuestOutbox {
@@ -53,7 +57,9 @@ export class GuestOutbox {
   }
 
   async outbox(call: OutboxCall): Promise<OutboxReply> {
-    return this.#view.serve(call, await this.#open());
+    const reply = await this.#view.serve(call, await this.#open());
+    // A program that replays its journal after a rollback must not take its lost writes for applied ones.
+    return reply.type === "done" && reply.isApplied === true && this.#losses.problem !== null ? mayBeLost : reply;
   }
 
   ready(): Promise<void> {

@@ -72,6 +72,8 @@ export interface OutboxDone {
     | { readonly count: number };
   /** Set if `add` has stored nothing, because it knows the key. */
   readonly isReplayed?: true;
+  /** With `isReplayed`, whether the hub has confirmed the key's write. */
+  readonly isApplied?: boolean;
 }
 
 export type OutboxReply = OutboxDone | TextReply | { readonly type: "not-open" };

@@ -46,7 +46,7 @@ async function manage(db: Database): Promise<void> {
   const tables = { t: ["read"] } as const;
   expect(await acme.tokens.update("shop", { tables, expires: undefined })).toEqual({ ...shop, tables });
   const { secret: next, ...rotated } = await db.tokens.rotate("shop", { overlap: "1m" });
-  expect(rotated).toEqual({ ...shop, tables, overlap_ends: expect.any(String) });
+  expect(rotated).toEqual({ ...shop, tables, overlapEnds: expect.any(String) });
   expect(await Readable.from(acme.tokens.list()).toArray()).toEqual([rotated]);
   expect([next === secret, (await read()).status]).toEqual([false, 200]);
   await failsWith("ARGS_INVALID", db.tokens.rotate("shop", undefined as never));

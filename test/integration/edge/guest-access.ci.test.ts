@@ -45,7 +45,7 @@ test("the hub remembers an absent device through a restart and a load, until its
   const till = await fleet.guest("till");
   await till.outbox.add(["INSERT INTO t VALUES('sale')"]);
   await till.close();
-  const absent = { at: expect.any(String), connected: false, outbox_pending: 1, outbox_rejected: 0 };
+  const absent = { at: expect.any(String), connected: false, outboxPending: 1, outboxRejected: 0 };
   await expect.poll(() => seenAt(hub)).toEqual(absent);
   await hub.close();
 

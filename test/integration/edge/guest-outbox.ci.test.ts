@@ -152,7 +152,8 @@ test("the outbox outlasts a copy that is replaced, and reports what a restored h
   fleet.copy("hub", "backup");
   const first = await fleet.hub("hub");
   const guest = await openDevice(fleet, "till");
-  await addWrite(guest, insert("lost"));
+  const addLost = () => guest.outbox.add(["INSERT INTO t VALUES('lost')"], { key: "lost" });
+  await addLost();
   await flushOutbox(guest);
   await first.close();
   await reports(guest, "no connection");
@@ -161,6 +162,10 @@ test("the outbox outlasts a copy that is replaced, and reports what a restored h
   await shows(guest, "old kept");
   expect(await rowsOf(restored)).toBe("old kept");
   await expect.poll(async () => (await guest.outbox.status()).problem).toMatch(/may lack 1 write .*replaced\.sqlite/);
+  await expect(addLost()).rejects.toMatchObject({
+    code: "CONFLICT",
+    message: expect.stringContaining("under a new key"),
+  });
 });
 
 test("a write that is damaged on the device is reported, and the others arrive even while the copy heals", async () => {

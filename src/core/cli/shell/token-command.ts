@@ -1,6 +1,6 @@
 import { tokenPermissions } from "../../auth/mod.ts";
 import { isJsonObject, parseJson } from "../../base/mod.ts";
-import type { TokenInfo } from "../../client/mod.ts";
+import type { TokenOverHttp } from "../../client/mod.ts";
 import { askJson, type Command } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 
@@ -10,7 +10,7 @@ const usage =
 /** The JSON of `tables` may contain spaces. */
 const wordPattern = /tables=\{(?:"(?:[^"\\]|\\.)*"|[^"}])*\}\S*|\S+/g;
 
-function lineOf({ name, perms, tables, db, expires, subject, overlap_ends, seen, invalid }: TokenInfo): string {
+function lineOf({ name, perms, tables, db, expires, subject, overlap_ends, seen, invalid }: TokenOverHttp): string {
   const options = Object.entries({
     tables: tables === undefined ? null : JSON.stringify(tables),
     db,
@@ -46,7 +46,7 @@ async function list(session: Session, db: string): Promise<void> {
   let text = "";
   for (let after: string | null = ""; after !== null;) {
     const path = `tokens?${new URLSearchParams({ after, ...(db !== "" && { db }) })}`;
-    const page: { tokens: TokenInfo[]; next: string | null } = await askJson(session, "GET", path);
+    const page: { tokens: TokenOverHttp[]; next: string | null } = await askJson(session, "GET", path);
     text += page.tokens.map(lineOf).join("");
     after = page.next;
   }

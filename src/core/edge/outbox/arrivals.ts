@@ -119,7 +119,8 @@ export class Arrivals {
 /** Returns null if the write is to be stored. */
 function replyToKey({ digest }: WriteKey, owner: KeyOwner | null, heldCount: number): OutboxReply | null {
   if (owner === null) return heldCount < heldKeysMax ? null : outboxIsFull(`${heldKeysMax} writes that have keys`);
-  return owner.digest === digest ? { type: "done", value: { id: owner.id }, isReplayed: true } : keyReused;
+  if (owner.digest !== digest) return keyReused;
+  return { type: "done", value: { id: owner.id }, isReplayed: true, isApplied: owner.isApplied === true };
 }
 
 /** Returns the first writes, as far as they fit. */

@@ -22,6 +22,8 @@ const encoder = new TextEncoder();
 export interface KeyOwner {
   readonly id: string;
   readonly digest: string;
+  /** True once the write has left the outbox. */
+  readonly isApplied?: boolean;
 }
 
 /** The content of both files. It is searched as it is, which takes less than a sync, and spares each start from building an index. */
@@ -151,7 +153,7 @@ function ownerIn(entries: DataView, hash: bigint): KeyOwner | null {
     const number = entries.getUint32(offset + field.number);
     const secret = hexOf(BigInt(entries.getUint32(offset + field.secret)));
     const id = writeIdOf({ number, secret }, entries.getUint32(offset + field.position));
-    return { id, digest: hexOf(entries.getBigUint64(offset + field.digest)) };
+    return { id, digest: hexOf(entries.getBigUint64(offset + field.digest)), isApplied: true };
   }
   return null;
 }
