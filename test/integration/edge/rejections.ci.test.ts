@@ -112,3 +112,13 @@ variant(
     expect(await Array.fromAsync(cafe.rejections.list())).toMatchObject([{ id, code: "SQLITE_FULL" }]);
   },
 );
+
+test("a write that leaves no room for its mark under the quota is rejected", async () => {
+  const { hub, cafe, openTill } = await startShop();
+  await administer(hub, "/databases/cafe", '{"limits": {"bytes_max": 409600}}', "PATCH");
+  const filling = "INSERT INTO sales VALUES(zeroblob(397148))";
+  const till = await openTill();
+  for (const write of [filling, "INSERT INTO sales VALUES('tea')"]) await till.outbox.add([write]);
+  expect((await till.outbox.flush()).rejected).toMatchObject([{ code: "SQLITE_FULL" }]);
+  expect(await cafe.query("SELECT item FROM sales")).toEqual([{ item: "tea" }]);
+});

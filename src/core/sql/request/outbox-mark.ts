@@ -96,7 +96,7 @@ export function judgeObstacle(
   if (isFull && quota !== null) {
     const isTooLarge = quota.roomBytes >= fullBelowBytes || writeBytes > quota.bytes;
     const error = `${message}: this write doesn't fit into the ${quota.roomBytes} bytes that are left of the database's bytes_max`;
-    return isTooLarge ? rejected(error) : { run, tries: 0 };
+    return isTooLarge ? rejected(error) : { run: { ...run, obstacle: { ...obstacle, isSuspect: false } }, tries: 0 };
   }
   // A full disk can't store the count either. If the count fits, the write is too large, or its table has no row IDs left.
   if (!obstacle.isSuspect && !isFull) return { run, tries: 0 };

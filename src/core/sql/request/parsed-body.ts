@@ -73,7 +73,7 @@ export interface BatchPart {
   readonly code?: string;
   /** True if its own request has asked for `transaction`. */
   readonly isTransaction?: boolean;
-  /** True if `fault` is a crash or an abort of SQLite in an earlier run. */
+  /** True if `fault` has ended an earlier run of the whole batch, as a crash or an abort of SQLite does. */
   readonly hasCrashed?: boolean;
 }
 

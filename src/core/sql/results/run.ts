@@ -52,7 +52,10 @@ export type GroupRunResult =
   /** In a group, all changes are in the outer transaction and may be committed. */
   | { readonly type: "done"; readonly result: RunResult }
   | Rerun<"alone">
-  /** It ran alone and failed as a whole. The caller must roll back all changes, and return this result. */
-  | { readonly type: "undone"; readonly result: RunResult }
+  /**
+   * It ran alone and failed as a whole. The caller must roll back all changes, and return this result. With `overflow`, the first write of
+   * an outbox's batch has left no room for its mark, so the batch runs once more, and that write fails with this error.
+   */
+  | { readonly type: "undone"; readonly result: RunResult; readonly overflow?: string }
   /** Interrupted because it was cancelled. The outer transaction may have ended. */
   | { readonly type: "stopped" };

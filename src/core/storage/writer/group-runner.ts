@@ -344,7 +344,9 @@ export class GroupRunner {
     const outcome = this.#runJob(job, group, "alone");
     assert(outcome.type !== "rerun", "a request by itself is judged");
     const isUndone = job.result.type === "stopped" || outcome.type === "undone";
-    if (isUndone) settleFailure(job, job.result, job.limit?.stopReason() === "timeout");
+    if (outcome.type === "undone" && outcome.overflow !== undefined)
+      job.body = withFailedPart(job.body, 0, outcome.overflow, "SQLITE_FULL");
+    else if (isUndone) settleFailure(job, job.result, job.limit?.stopReason() === "timeout");
     else if (isNested(job)) {
       const committed = this.#writer.connection.run("COMMIT");
       if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);

@@ -33,7 +33,7 @@ import {
   type WriteNote,
   type WriteOrigin,
 } from "../../sql/results/mod.ts";
-import type { SqlConnection, SqlError } from "../../sql/sqlite/mod.ts";
+import { ResultCode, type SqlConnection, type SqlError } from "../../sql/sqlite/mod.ts";
 import { fateOf, keep, settle } from "./kept-writes.ts";
 import { accountOf, charge, expireAfter, horizonMsOf } from "./outbox-books.ts";
 import { bytesOf, type OutboxRow, OutboxRows } from "./outbox-rows.ts";
@@ -77,7 +77,7 @@ export function runOutboxBatch(job: OutboxJob): GroupRunResult {
   const rows = new OutboxRows(job.connection, job.nowMs);
   const { order } = job.batch;
   const outcome = order === undefined ? runDelivery(job, rows) : runOrder(job, rows, order);
-  return rows.error === null ? outcome : undo(rows.error, job.scope);
+  return rows.error === null || outcome.type === "undone" ? outcome : undo(rows.error, job.scope);
 }
 
 /** Runs a batch unless it overlaps the mark of its file, and answers with the mark. */
@@ -130,7 +130,22 @@ function runDelivery(job: OutboxJob, rows: OutboxRows): GroupRunResult {
     charge(rows, batch.account, { markBytes: bytesOf(row) - bytesOf(before) });
     recordFates(job, rows, writes.slice(0, run.count), run);
   });
-  return answer(row, run.obstacle);
+  return overflowOf(job, rows, writes, run) ?? answer(row, run.obstacle);
+}
+
+/**
+ * Undoes a single write that fits under the quota, but not together with its mark. After a failure the device sends one write at a time,
+ * so this one would otherwise never get a verdict.
+ */
+function overflowOf(
+  { scope, quotaBytes }: OutboxJob,
+  { error }: OutboxRows,
+  [first]: readonly PlannedWrite[],
+  { count, rejections }: OutboxRun,
+): GroupRunResult | null {
+  if (error?.code !== ResultCode.full || quotaBytes === null || scope === "group") return null;
+  const hasAppliedOne = count === 1 && rejections.length === 0 && first?.admission === "run";
+  return hasAppliedOne ? { type: "undone", result: unstored(error), overflow: error.message } : null;
 }
 
 /** Answers as if the write were the only one of a file. If it fails again, it stays as it was. */
@@ -251,7 +266,7 @@ const answered = (answer: OutboxAnswer): GroupRunResult => ({
   result: { type: "json", body: encodeOutboxAnswer(answer), failure: null },
 });
 
-function undo({ message }: SqlError, scope: TransactionScope): GroupRunResult {
-  if (scope === "group") return rerun("cannot_share", true);
-  return { type: "undone", result: unavailable(`the hub can't store the outbox's mark: ${message}`) };
-}
+const unstored = ({ message }: SqlError) => unavailable(`the hub can't store the outbox's mark: ${message}`);
+
+const undo = (error: SqlError, scope: TransactionScope): GroupRunResult =>
+  scope === "group" ? rerun("cannot_share", true) : { type: "undone", result: unstored(error) };
