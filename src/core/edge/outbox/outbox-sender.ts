@@ -32,7 +32,7 @@ export interface OutboxLink {
 }
 
 /** Remembers what the hub has confirmed, and finds out if it loses any of that. */
-export interface ConfirmedWrites {
+export interface LossDetector {
   /** Describes a loss, until `forget` is called. */
   readonly problem: string | null;
   /** Gets each answer that settles writes of this file, before the store does. */
@@ -44,7 +44,7 @@ export interface ConfirmedWrites {
 export interface SenderOptions {
   readonly keeper: StoreKeeper;
   readonly link: OutboxLink;
-  readonly losses: ConfirmedWrites;
+  readonly losses: LossDetector;
   /** Checked after each operation of the store. */
   readonly conditions: Conditions;
   readonly ports: { readonly clock: Clock; readonly compression: Compression };

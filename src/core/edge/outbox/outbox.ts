@@ -16,7 +16,7 @@ import { reportCounts } from "./count-reporter.ts";
 import { type FateSource, FateWatcher } from "./fate-watcher.ts";
 import { placeOf } from "./file-names.ts";
 import { NothingWritten, OutboxDisk } from "./outbox-disk.ts";
-import { type ConfirmedWrites, type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
+import { type LossDetector, type OutboxLink, OutboxSender, type SenderOptions } from "./outbox-sender.ts";
 import type { OutboxStore } from "./outbox-store.ts";
 import { StoreKeeper } from "./store-keeper.ts";
 import { clientKeyOf } from "./write-note.ts";
@@ -40,7 +40,7 @@ export interface OutboxOptions extends Pick<ArrivalsOptions, "targetOf"> {
   readonly hasher: Hasher;
   readonly link: OutboxLink;
   readonly copy: FateSource;
-  readonly losses: ConfirmedWrites;
+  readonly losses: LossDetector;
   readonly log: Logger;
   /** Ends the sending. Writes can be added until `close`. */
   readonly stopping: AbortSignal;
