@@ -22,7 +22,7 @@ test("over HTTP, a write is added once for its key, watched, and resent with oth
     headers: { Accept: "application/x-ndjson" },
   });
   const wrong = '["INSERT INTO missing VALUES(1)"]';
-  const { id } = await (await add(wrong)).json();
+  const { id } = (await (await add(wrong)).json()) as { id: string };
   const again = await add(wrong);
   expect([await again.json(), again.headers.get("Idempotency-Replayed")]).toMatchObject([{ id }, "true"]);
   expect([(await add('["SELECT 1"]')).status, (await add(wrong, "k".repeat(256))).status]).toEqual([422, 400]);

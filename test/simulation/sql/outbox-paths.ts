@@ -55,7 +55,7 @@ async function addAll(world: World, database: string, writes: readonly (readonly
   const { rejected } = await askGuest<OutboxStatus>(world, rng, "/outbox/flush?timeout=50s");
   for (const { id, expected } of added) {
     const rejection = rejected.find((write) => write.id === id);
-    world.compareOutcome(rejection === undefined ? {} : failedWith(rejection.error), expected);
+    world.compareOutcome(rejection === undefined ? {} : failedWith(rejection.error ?? ""), expected);
   }
   await askGuest(world, rng, "/outbox/rejected", { method: "DELETE" });
 }

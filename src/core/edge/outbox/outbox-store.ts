@@ -99,16 +99,13 @@ export class OutboxStore {
   async #loadPending(names: readonly FileName[]): Promise<void> {
     const seals = new Map(names.flatMap((name) => (name.type === "seal" ? [[name.source.secret, name] as const] : [])));
     const settled = new Map(this.#rejected.files.map(({ name }) => [name.source.secret, name.through]));
-    for (const { type, source } of names) {
-      if (type !== "pending") continue;
-      await this.#loadFile(source, seals.get(source.secret), settled.get(source.secret) ?? 0);
-      seals.delete(source.secret);
-    }
-    for (const seal of seals.values()) {
-      this.#options.log(
-        `file ${seal.source.number} of the outbox is missing, which is harmless only after a crash or a run of release 0.8.0`,
-      );
-      await this.#disk.remove(seal);
+    const sources = names.flatMap(({ type, source }) => (type === "pending" || type === "seal" ? [source] : []));
+    const present = new Set(names.flatMap(({ type, source }) => (type === "pending" ? source.secret : [])));
+    for (const [secret, source] of new Map(sources.map((source) => [source.secret, source]))) {
+      // A file that has vanished is like one that was cut off: its seal tells whether that has cost any writes.
+      if (!present.has(secret))
+        await this.#disk.using(this.#disk.pathOf({ type: "pending", source }), "create", async () => {});
+      await this.#loadFile(source, seals.get(secret), settled.get(secret) ?? 0);
     }
   }
 

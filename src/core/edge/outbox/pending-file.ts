@@ -95,7 +95,9 @@ export class PendingFile {
     return {
       pending: entries.slice(this.settledCount).map((entry) => this.#writeOf(entry)),
       repeated: entries.flatMap(({ note }) => readNote(note).repeats ?? []),
-      isDamaged: (sealBytes !== null && seal === null) || entries.some(({ state }) => state === "damaged"),
+      isDamaged:
+        (sealBytes !== null && seal === null) ||
+        entries.slice(noted?.settledCount).some(({ state }) => state === "damaged"),
     };
   }
 
@@ -209,8 +211,9 @@ export class PendingFile {
     return this.#disk.markDone(this.#name, [], "synced");
   }
 
-  /** The seal goes last, because the writes would lose their birth without it. */
+  /** The seal goes last, because the writes would lose their birth without it. It first has to say that all of them are settled. */
   async remove(): Promise<void> {
+    if (this.count > 0) await this.#writeSeal("synced");
     await this.#disk.remove(this.#name);
     await this.#disk.files.call("remove", this.#sealPath);
   }

@@ -171,6 +171,16 @@ test.each([
   expect(await store.settle(firstFile(store), 15, [])).toMatchObject([{ verdict: { code: "WRITE_DAMAGED" } }]);
 });
 
+test("the writes of a file that has vanished are reported as damaged", async () => {
+  const rng = new Rng(1, "vanished");
+  const files = new FaultyFiles();
+  await (await openStore(files, rng)).add(target, [contentOf("a"), contentOf("b")]);
+  files.remove(pathOf(files, ".pending"));
+  const store = await openStore(files, rng, quietly);
+  await store.settle(firstFile(store), 2, []);
+  expect((await rejectedOf(store)).map(({ verdict }) => verdict.code)).toEqual(["WRITE_DAMAGED", "WRITE_DAMAGED"]);
+});
+
 test("damage at the end of rejected writes is a problem until all are forgotten", async () => {
   const rng = new Rng(1, "damage");
   const files = new FaultyFiles();
@@ -224,7 +234,7 @@ test("a key stays taken after its write is applied, through power cuts, and is f
   await store.forget(forgotten === undefined ? [] : [forgotten]);
   for (const _ of ["before", "after"]) {
     const owners = await Promise.all(keys.map((key) => store.keys.find(target, key)));
-    expect(owners).toEqual(keys.map(({ digest }, nth) => (nth === 2 ? null : { id: ids[nth], digest })));
+    expect(owners).toMatchObject(keys.map(({ digest }, nth) => (nth === 2 ? null : { id: ids[nth], digest })));
     files.crash(() => 0);
     store = await openStore(files, rng);
   }

@@ -6,7 +6,7 @@ import { bareOverlay, type Overlay, spareSlot } from "../../../../src/core/stora
 import { Rng } from "../../../support/rng.ts";
 
 test("leased overlays keep their pages while later ones reuse all other slots", () => {
-  const rng = new Rng(1);
+  const rng = new Rng(1, "overlays");
   /** The content of each slot, and of each page of the newest overlay. */
   const file: number[] = [];
   const pages = new Map<number, number>();
