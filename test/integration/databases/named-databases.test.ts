@@ -93,9 +93,9 @@ test.each(["embedded", "remote"] as const)(
 );
 
 test.each([
-  ["template", "the options must be an object with no properties other than from and limits"],
-  [{ form: "template" }, "no properties other than from and limits"],
-  [{ bytesMax: 1e6 }, "no properties other than from and limits"],
+  ["template", "the options must be an object with no properties other than from, at and limits"],
+  [{ form: "template" }, "no properties other than from, at and limits"],
+  [{ bytesMax: 1e6 }, "no properties other than from, at and limits"],
   [{ limits: { bytes_max: 1e6 } }, "no limit bytes_max, only bytesMax, timeoutMs, writerShare"],
 ])("databases.create rejects the invalid options %j", async (options, text) => {
   const { db } = await opened("embedded");

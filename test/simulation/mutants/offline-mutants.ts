@@ -6,7 +6,7 @@ export const offlineMutants: readonly Mutant[] = [
     name: "commit-mark-only-at-stop",
     about: "a node that crashes and restarts without a leader serves its last checkpoint, however old",
     file: "src/core/cluster/copy/copy-age.ts",
-    from: "this.#ports.timers.after(saveAfterMs, () => this.#save());",
+    from: "this.#cancelSave = this.#ports.timers.after(saveAfterMs, () => this.#save());",
     to: "",
     where: three,
     seedsMax: 30,

@@ -166,7 +166,7 @@ describe("help", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed.slice(0, 4)).toEqual(["node-id", "http-addr", "raft-addr", "join"]);
     expect(listed.sort()).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(121);
+    expect(listed).toHaveLength(122);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");
@@ -246,7 +246,7 @@ describe("flag validation reports the first broken rule", () => {
     ["-join=r:1,x -restore-from=u D", "x is an invalid join address"],
     ["-restore-from=u -auto-restore=f D", "-restore-from and -auto-restore cannot be used together"],
     ["-backup-recipients=f D", "-backup-recipients needs -replicate or -auto-backup"],
-    ["-backup-identity=f D", "-backup-identity needs -restore-from or -auto-restore"],
+    ["-backup-identity=f D", "-backup-identity needs -restore-from, -auto-restore or -replicate"],
     ["-backup-recipients= D", "-backup-recipients must be the path of a file, but is empty"],
     ["-backup-identity=AGE-SECRET-KEY-1A D", "-backup-identity must be the path of a file, not a key"],
     ["-restore-at=t D", "-restore-at needs -restore-from"],

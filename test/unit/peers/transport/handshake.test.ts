@@ -47,7 +47,7 @@ const refusal = {
 
 test.each([
   ["0.5.0", [], abilities.slice(0, 11), refusal, []],
-  ["0.7.0", [1], abilities.slice(0, -1), refusal, ["abilities"]],
+  ["0.7.0", [1], abilities.slice(0, abilities.indexOf("database-guests")), refusal, ["abilities"]],
   ["0.8.0", [1], abilities, welcome, ["abilities"]],
   ["0.9.0", [2, 0], abilities, welcome, []],
 ])(
