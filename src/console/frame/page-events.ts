@@ -3,6 +3,7 @@ import { signal } from "@preact/signals";
 import { edits, save, textWarnings } from "../data/edits.ts";
 import { takeFile } from "../files/chosen-file.ts";
 import { isShortcut } from "../parts/controls.tsx";
+import { dropRepeats } from "../parts/repeats.ts";
 import { notify } from "../state/notice.ts";
 
 export const isPaletteOpen = signal(false);
@@ -39,6 +40,7 @@ function onDrag(event: DragEvent): void {
 export function listenToPage(): () => void {
   const controller = new AbortController();
   const options = { signal: controller.signal };
+  dropRepeats(controller.signal);
   addEventListener("keydown", onKeyDown, options);
   for (const type of ["dragover", "dragleave", "drop"] as const) addEventListener(type, onDrag, options);
   addEventListener("beforeunload", (event) => edits.peek().size > 0 && event.preventDefault(), options);
