@@ -25,6 +25,11 @@ export class LeaderContact {
     return this.#currentMs;
   }
 
+  /** The highest index that this node has heard of but can't read yet, or null if there is none. */
+  get unreadableIndex(): LogIndex | null {
+    return this.#unreadable.at(-1)?.index ?? null;
+  }
+
   /** Records that everything that the leader had committed at this time is readable here. */
   wasCurrent(atMs: number): void {
     this.#currentMs = Math.max(atMs, this.#currentMs ?? atMs);
@@ -122,6 +127,10 @@ export class NodeReads {
 
   get currentMs(): number | null {
     return this.#contact.currentMs;
+  }
+
+  get unreadableIndex(): LogIndex | null {
+    return this.#contact.unreadableIndex;
   }
 
   /** Returns whether a read may run on the newest snapshot without waiting for anything. */
