@@ -1,6 +1,7 @@
 /** What runs in the cluster now. The banner and the Activity view share one poll. */
 import { computed, effect, signal } from "@preact/signals";
 import { apiUrl, pause, sendOnce } from "../client/connection.ts";
+import { unlessSilent } from "../client/link-activity.ts";
 import { isVisible } from "../client/stream.ts";
 import { messageOf } from "../parts/wording.ts";
 import { address } from "../state/address.ts";
@@ -10,12 +11,15 @@ import type { Report } from "./report.ts";
 export const report = signal<Report | null>(null);
 export const reportError = signal<string | null>(null);
 
+const silenceMsMax = 10_000;
 const intervalMs = computed(() => (address.value.view === "activity" ? 1000 : 3000));
 
 async function poll(delayMs: number, stop: AbortSignal): Promise<void> {
   while (!stop.aborted) {
     try {
-      report.value = await sendOnce<Report>("activity", { signal: stop });
+      report.value = await unlessSilent(silenceMsMax, (silence) =>
+        sendOnce<Report>("activity", { signal: AbortSignal.any([stop, silence]) }),
+      );
       reportError.value = null;
     } catch (error) {
       if (stop.aborted) return;
