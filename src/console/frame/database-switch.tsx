@@ -1,60 +1,60 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { database, sendWithRetries } from "../client/connection.ts";
+import { database } from "../client/connection.ts";
 import { mayFully, session } from "../client/session.ts";
 import { Button } from "../parts/controls.tsx";
 import { Finder, type Target } from "../parts/finder.tsx";
 import { messageOf, sizeText } from "../parts/wording.ts";
 import { address } from "../state/address.ts";
+import { awaitFirstDatabase, type DatabasePage, firstDatabases, listDatabases } from "../state/databases.ts";
 
-interface ListPage {
-  readonly databases: readonly { readonly name: string; readonly bytes: number; readonly user_version: number }[];
-  readonly next: string | null;
-}
-
-export interface Found {
-  readonly prefix: string;
+interface Found {
   readonly targets: readonly Target[];
   readonly remark: string | null;
 }
 
-const shownMax = 10;
 const defaultName = "Default database";
 const prefixOf = (text: string): string => text.trim().toLowerCase();
 
-/** Returns the first named databases whose names begin with `prefix`. */
-export async function find(prefix: string): Promise<Found> {
-  if (!/^[a-z0-9_-]{0,64}$/.test(prefix)) return { prefix, targets: [], remark: null };
+export const targetsOf = ({ databases }: DatabasePage): readonly Target[] =>
+  databases.map(({ name, bytes, user_version }) => ({
+    name,
+    hint: `version ${user_version}, ${sizeText(bytes)}`,
+    link: `?db=${name}`,
+  }));
+
+async function find(prefix: string): Promise<Found> {
   try {
-    const { databases, next } = await sendWithRetries<ListPage>(`databases?limit=${shownMax}&prefix=${prefix}`);
-    const targets = databases.map(({ name, bytes, user_version }) => ({
-      name,
-      hint: `version ${user_version}, ${sizeText(bytes)}`,
-      link: `?db=${name}`,
-    }));
-    return { prefix, targets, remark: next === null ? null : "There are more. Type the beginning of a name." };
+    const page = await listDatabases(prefix);
+    const remark = page.next === null ? null : "There are more. Type the beginning of a name.";
+    return { targets: targetsOf(page), remark };
   } catch (error) {
-    return { prefix, targets: [], remark: messageOf(error) };
+    return { targets: [], remark: messageOf(error) };
   }
 }
 
 /** The name of the page's database, which opens the list of all. Nothing shows while the cluster has no named ones. */
 export function DatabaseSwitch(): VNode | null {
   const isOpen = useSignal(false);
-  const hasNamed = useSignal(database !== null);
-  const found = useSignal<Found>({ prefix: "", targets: [], remark: null });
+  const found = useSignal<Found>({ targets: [], remark: null });
   const wanted = useRef("");
   const bound = session.value?.database;
   const maySwitch = bound === undefined && mayFully("query");
+  const hasNamed = database !== null || Boolean(firstDatabases.value?.databases.length);
 
   async function search(text: string): Promise<void> {
-    wanted.current = prefixOf(text);
-    const result = await find(wanted.current);
-    if (result.targets.length > 0) hasNamed.value = true;
-    if (result.prefix === wanted.current) found.value = result;
+    const prefix = prefixOf(text);
+    wanted.current = prefix;
+    const result = await find(prefix);
+    if (prefix === wanted.current) found.value = result;
   }
-  useEffect(() => void (maySwitch && search("")), [isOpen.value, maySwitch]);
+  useEffect(() => void (isOpen.value && search("")), [isOpen.value]);
+  useEffect(() => {
+    const controller = new AbortController();
+    if (maySwitch && database === null) void awaitFirstDatabase(controller.signal);
+    return () => controller.abort();
+  }, [maySwitch]);
 
   const targetsFor = (text: string): readonly Target[] => [
     ...(text === "" ? [{ name: defaultName, hint: "without a name", link: "./" }] : []),
@@ -64,7 +64,7 @@ export function DatabaseSwitch(): VNode | null {
     isOpen.value = isShown;
   };
   const name = bound ?? database ?? defaultName;
-  if (bound === undefined && !hasNamed.value) return null;
+  if (bound === undefined && !hasNamed) return null;
   if (!maySwitch) return <p class="database">{name}</p>;
   return (
     <>

@@ -1,43 +1,36 @@
-import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useEffect } from "preact/hooks";
 import { database } from "../client/connection.ts";
-import { may, session } from "../client/session.ts";
+import { may, mayFully, session } from "../client/session.ts";
 import { takeFile } from "../files/chosen-file.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Empty, Fault, FileButton } from "../parts/controls.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
 import { SqlLines } from "../parts/proposal.tsx";
-import { type Found, find } from "./database-switch.tsx";
+import { type DatabasePage, firstDatabases } from "../state/databases.ts";
+import { targetsOf } from "./database-switch.tsx";
 import { creation, openShop } from "./open-shop.ts";
 
 /** The first page of an empty database. If that is the default one, the data may well be in named databases. */
 export function Welcome(): VNode | null {
-  const isDefault = database === null && session.value?.database === undefined;
-  const found = useSignal<Found | null>(null);
-  useEffect(() => {
-    if (isDefault)
-      void find("").then((result) => {
-        found.value = result;
-      });
-  }, [isDefault]);
-  if (isDefault && found.value === null) return null;
-  return found.value?.targets.length ? <NamedDatabases {...found.value} /> : <WaysToBegin />;
+  if (database !== null || session.value?.database !== undefined || !mayFully("query")) return <WaysToBegin />;
+  const first = firstDatabases.value;
+  if (first === null) return null;
+  return first.databases.length > 0 ? <NamedDatabases first={first} /> : <WaysToBegin />;
 }
 
-function NamedDatabases({ targets, remark }: Found): VNode {
+function NamedDatabases({ first }: { readonly first: DatabasePage }): VNode {
   const page = useFirstFocus<HTMLDivElement>("h1");
   return (
     <div ref={page} class="welcome">
       <h1 tabIndex={-1}>Choose a database</h1>
       <p>
         The default database has no tables.{" "}
-        {remark === null
+        {first.next === null
           ? "These are the named ones."
           : "These are the first named ones, and “Switch” finds the others."}
       </p>
       <ul>
-        {targets.map(({ name, hint, link }) => (
+        {targetsOf(first).map(({ name, hint, link }) => (
           <li key={name}>
             <h2>{name}</h2>
             <p>{hint}</p>
