@@ -13,7 +13,8 @@ import { Trends } from "./trends.tsx";
 const eventsShown = 12;
 
 function summaryOf(state: Cluster): string {
-  const { nodes, leader } = state;
+  const { nodes, leader, isOutdated } = state;
+  if (isOutdated) return "The state of the cluster is unknown.";
   if (nodes.length === 1 && nodes[0]?.role === "replica")
     return `This node is a guest, and ${leader === null ? "gets no updates from" : "follows"} its hub.`;
   if (nodes.length === 1) return "One node. With three, the cluster survives the failure of one.";

@@ -10,6 +10,8 @@ import { counted, durationText, grouped } from "../parts/wording.ts";
 interface Guest
   extends Readonly<Record<"name" | "addr" | "version" | "node" | "connected_at", string>>,
     Readonly<Record<"lag_entries" | "lag_ms", number>> {
+  /** Absent for a guest that copies all databases. */
+  readonly db?: string;
   readonly copying: boolean;
   readonly outbox_pending: number;
   readonly outbox_rejected: number;
@@ -25,6 +27,8 @@ interface Fleet {
   /** Those with rejected writes come first, and then those that are furthest behind. */
   readonly guests: readonly Guest[];
   readonly warning: string | null;
+  /** Set if the last request for the list has failed. */
+  readonly isOutdated?: true;
 }
 
 const rowsAtFirst = 10;
@@ -59,6 +63,7 @@ async function followFleet(show: (fleet: Fleet) => void, closed: AbortSignal): P
       fleet = await unlessSilent(silenceMsMax, askFleet).catch(() => ({
         ...fleet,
         warning: "This list is out of date.",
+        isOutdated: true,
       }));
     hasSeenGuests ||= fleet.guests.length > 0;
     if (hasSeenGuests) show(fleet);
@@ -78,13 +83,14 @@ function outboxText({ outbox_pending: pending, outbox_rejected: rejected }: Gues
   return counts.map(([state, count]) => `${grouped(count)} ${state}`).join(", ");
 }
 
-const guestRow = (guest: Guest, timeMs: number, hasOutboxes: boolean): VNode => (
+const guestRow = (guest: Guest, { isOutdated }: Fleet, timeMs: number, hasOutboxes: boolean): VNode => (
   <tr key={guest.name}>
     <td>{guest.name}</td>
+    <td>{guest.db ?? <span class="quiet">all</span>}</td>
     <td class="wide">{guest.addr}</td>
-    <td>{guest.version}</td>
+    <td class="wide">{guest.version}</td>
     <td class="wide">{guest.node}</td>
-    <td class={behindMs(guest) === 0 ? "quiet" : ""}>{lagText(guest)}</td>
+    <td class={behindMs(guest) === 0 ? "quiet" : ""}>{isOutdated ? "unknown" : lagText(guest)}</td>
     {hasOutboxes && <td class={rejectedOf(guest) > 0 ? "bad" : ""}>{outboxText(guest)}</td>}
     <td class="right wide" title={guest.connected_at}>
       {durationText(timeMs - Date.parse(guest.connected_at))}
@@ -100,8 +106,8 @@ export function Guests({ timeMs }: { readonly timeMs: number }): VNode | null {
   if (fleet === undefined) return null;
   const { guests, warning } = fleet;
   const sought = filter.trim().toLowerCase();
-  const found = guests.filter(({ name, addr, version, node }) =>
-    `${name} ${addr} ${version} ${node}`.toLowerCase().includes(sought),
+  const found = guests.filter(({ name, db = "", addr, version, node }) =>
+    `${name} ${db} ${addr} ${version} ${node}`.toLowerCase().includes(sought),
   );
   const copying = guests.filter((guest) => guest.copying).length;
   const behind = guests.filter((guest) => !guest.copying && behindMs(guest) > 0).length;
@@ -117,8 +123,8 @@ export function Guests({ timeMs }: { readonly timeMs: number }): VNode | null {
         <input
           type="search"
           aria-label="Filter guests"
-          placeholder="Name, address, version or node"
-          size={30}
+          placeholder="Name, database, address, version or node"
+          size={36}
           onInput={(event) => setFilter(event.currentTarget.value)}
         />
       </p>
@@ -127,15 +133,16 @@ export function Guests({ timeMs }: { readonly timeMs: number }): VNode | null {
         <thead>
           <tr>
             <th>Guest</th>
+            <th>Database</th>
             <th class="wide">Address</th>
-            <th>Version</th>
+            <th class="wide">Version</th>
             <th class="wide">Node</th>
             <th>Behind</th>
             {hasOutboxes && <th>Outbox</th>}
             <th class="right wide">Connected for</th>
           </tr>
         </thead>
-        <tbody>{found.slice(0, rowsMax).map((guest) => guestRow(guest, timeMs, hasOutboxes))}</tbody>
+        <tbody>{found.slice(0, rowsMax).map((guest) => guestRow(guest, fleet, timeMs, hasOutboxes))}</tbody>
       </table>
       {found.length > rowsMax && <Button onClick={() => setRowsMax(rowsMax + rowsAdded)}>Show more</Button>}
     </section>

@@ -1,6 +1,7 @@
 import type { VNode } from "preact";
 import { sendOnce } from "../client/connection.ts";
 import { may } from "../client/session.ts";
+import { MemberDot } from "../frame/strip.tsx";
 import { useAction } from "../parts/action.ts";
 import { Button } from "../parts/controls.tsx";
 import { durationText, grouped, sizeText } from "../parts/wording.ts";
@@ -13,6 +14,7 @@ const roles = {
   candidate: "candidate",
   replica: "read replica",
   unreachable: "no answer",
+  unknown: "unknown",
 } as const;
 
 /** Entries by which a healthy node may trail, since the nodes are not asked at the same instant. */
@@ -45,11 +47,11 @@ function MemberRow({ member, cluster }: { readonly member: Member; readonly clus
   const moving = useAction(complain);
   const root = rootOf(member);
   return (
-    <tr class={isUp(member) ? "" : "bad"}>
+    <tr class={role === "unreachable" ? "bad" : ""}>
       <td title={member.version ?? undefined}>
-        <i class={isUp(member) ? "dot" : "dot dead"} /> <b>{id}</b>{" "}
+        <MemberDot member={member} /> <b>{id}</b>{" "}
         {root !== null && (
-          <a class="quiet wide" href={`${root}console/#cluster`}>
+          <a class="quiet wide" href={`${root}console/${location.search}#cluster`}>
             {root.replace(/^https?:\/\/|\/$/g, "")}
           </a>
         )}
@@ -80,7 +82,7 @@ function MemberRow({ member, cluster }: { readonly member: Member; readonly clus
             Make leader
           </Button>
         )}
-        {cluster.nodes.length > 1 && <RoleButton id={id} voter={member.voter} />}
+        {cluster.nodes.length > 1 && !cluster.isOutdated && <RoleButton id={id} voter={member.voter} />}
       </td>
     </tr>
   );

@@ -4,23 +4,27 @@ import { isLost } from "../client/connection.ts";
 import { mayFully, session } from "../client/session.ts";
 import { Button } from "../parts/controls.tsx";
 import { clockText, counted, grouped } from "../parts/wording.ts";
-import { cluster, isUp, rootOf } from "../state/cluster.ts";
+import { cluster, isUp, type Member, rootOf } from "../state/cluster.ts";
 import { commits, follow, isFollowing } from "../state/commits.ts";
 
+export const MemberDot = ({ member }: { readonly member: Member }): VNode => (
+  <i
+    class={isUp(member) ? "dot" : member.role === "unknown" ? "dot idle" : "dot dead"}
+    title={`${member.id}: ${member.role}`}
+  />
+);
+
 function Health(): VNode {
-  const nodes = cluster.value?.nodes ?? [];
+  const { nodes = [], isOutdated } = cluster.value ?? {};
   const up = nodes.filter(isUp).length;
+  const count = up === nodes.length ? counted(up, "node") : `${up} of ${nodes.length} nodes`;
   if (nodes.length === 0) return <span class="health" />;
   return (
     <a class="health" href="#cluster">
       {nodes.slice(0, 9).map((node) => (
-        <i
-          key={node.id}
-          class={isLost.value ? "dot idle" : isUp(node) ? "dot" : "dot dead"}
-          title={`${node.id}: ${node.role}`}
-        />
+        <MemberDot key={node.id} member={node} />
       ))}
-      <span>{up === nodes.length ? counted(up, "node") : `${up} of ${nodes.length} nodes`}</span>
+      <span>{isOutdated ? "No report" : count}</span>
     </a>
   );
 }

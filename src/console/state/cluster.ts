@@ -2,7 +2,7 @@
 
 import { effect, signal } from "@preact/signals";
 import { asOwnSql, noLeader } from "../../core/client/protocol/mod.ts";
-import { apiUrl, homeUrl, Refusal, sendOnce, setMajority, setSpares } from "../client/connection.ts";
+import { apiUrl, homeUrl, NoResponse, Refusal, sendOnce, setMajority, setSpares } from "../client/connection.ts";
 import { unlessSilent } from "../client/link-activity.ts";
 import { may, session } from "../client/session.ts";
 import { isVisible } from "../client/stream.ts";
@@ -10,7 +10,8 @@ import { address } from "./address.ts";
 
 export interface Member {
   readonly id: string;
-  readonly role: "leader" | "follower" | "candidate" | "replica" | "unreachable";
+  /** "unknown" is the page's own word, for the time in which it gets no report. */
+  readonly role: "leader" | "follower" | "candidate" | "replica" | "unreachable" | "unknown";
   readonly voter: boolean;
   readonly api_url: string | null;
   readonly version: string | null;
@@ -36,13 +37,15 @@ export interface Cluster {
   readonly leader: string | null;
   readonly nodes: readonly Member[];
   readonly events: readonly ClusterEvent[];
+  /** Set if the last request for a report has failed. */
+  readonly isOutdated?: true;
 }
 
 const answerTimeoutMs = 8000;
 
 export const cluster = signal<Cluster | null>(null);
 
-export const isUp = ({ role }: Member): boolean => role !== "unreachable";
+export const isUp = ({ role }: Member): boolean => role !== "unreachable" && role !== "unknown";
 
 /** Returns the number of voters that may still fail. It is negative without a majority. */
 export function spareVoters({ nodes }: Cluster): number {
@@ -70,6 +73,24 @@ function take(fresh: Cluster): void {
   setSpares(fresh.nodes.flatMap((member) => (isUp(member) && !isHome(member) ? (rootOf(member) ?? []) : [])));
 }
 
+/** Keeps only the names and addresses of the last report, so that its states don't pass for the current ones. */
+function outdate(error: unknown): void {
+  const last = cluster.peek();
+  if (last === null) return;
+  const nodes = last.nodes.map(
+    (member): Member => ({
+      ...member,
+      role: member.id === last.node && error instanceof NoResponse ? "unreachable" : "unknown",
+      lag: null,
+      database_bytes: null,
+      memory_bytes: null,
+      started_at: null,
+      pid: null,
+    }),
+  );
+  cluster.value = { ...last, leader: null, nodes, isOutdated: true };
+}
+
 /** Finds out whether a read reaches a leader, for users who may not see the members. The timeout outlasts an election. */
 const probeLeader = (signal: AbortSignal): Promise<void> =>
   sendOnce(`db/query?q=${encodeURIComponent(asOwnSql("SELECT 1"))}&timeout=2s`, { signal }).then(
@@ -84,9 +105,8 @@ export function followCluster(): () => void {
     const intervalMs = !isVisible.peek() ? 30_000 : address.peek().view === "cluster" ? 500 : 1500;
     if (isAsking || performance.now() < askedMs + intervalMs) return;
     [askedMs, isAsking] = [performance.now(), true];
-    // The strip shows a node that doesn't answer.
     await unlessSilent(answerTimeoutMs, async (signal) => {
-      if (may("status")) await sendOnce<Cluster>("cluster", { signal }).then(take, () => undefined);
+      if (may("status")) await sendOnce<Cluster>("cluster", { signal }).then(take, outdate);
       else await probeLeader(signal);
     });
     isAsking = false;
