@@ -28,9 +28,56 @@ const cluster = {
   ],
 };
 
+const isoTime = new Date(time).toISOString();
+const longName = "till-at-the-main-station-of-frankfurt-0007";
+const sale = "INSERT INTO sales (item, cents, sold_at) SELECT item, cents, datetime(?) FROM basket WHERE till = ?";
+const guest = {
+  ...{ name: `${longName}#1a2b3c4d`, db: "shop-7", addr: "192.0.2.7", version: "v1", node: "n2" },
+  ...{ connected_at: isoTime, lag_entries: 1200, lag_ms: 9000, outbox_pending: 12, outbox_rejected: 1 },
+};
+const running = {
+  ...{ id: "n2-1", node: "n2", db: "shop-7", user: longName, client: "192.0.2.7" },
+  ...{ age_ms: 1500, state: "in transaction", holds_lock: true, sql: sale },
+};
+const statement = {
+  ...{ db: "shop-7", sql: sale, calls: 1200, total_ms: 5400, max_ms: 80 },
+  ...{ rows_scanned: 90_000, rows_returned: 0, first_seen: isoTime },
+};
+const token = {
+  ...{ name: longName, perms: ["replicate", "query", "execute"], db: "shop-7", expires: isoTime, subject: null },
+  ...{ tables: { sales: ["read", "insert"] }, seen: { at: isoTime, connected: false, outbox_pending: 12 } },
+};
+const rejection = {
+  ...{ id: "1-0-aa", token: longName, added_at: isoTime, rejected_at: isoTime, code: "SQLITE_ERROR" },
+  ...{ error: "no such table: basket", body: JSON.stringify([sale]), retryable: true },
+};
+
+/** The reports of a hub by their paths, always the same. */
+const reports = {
+  "/cluster": cluster,
+  "/nodes": { nodes: [{ id: "n2", guests: [guest] }] },
+  "/activity": { activity: [running], nodes: [{ id: "n1", status: "unreachable" }] },
+  "/statements": { statements: [statement], nodes: [] },
+  "/tokens": { tokens: [token], next: null },
+  "/rejections": { rejections: [rejection], next: null },
+};
+
+/** Makes the page see a hub with a cluster key, which has all views. */
+async function pretendHub({ page }: Tab): Promise<void> {
+  for (const [path, json] of Object.entries(reports))
+    await page.route(
+      ({ pathname }) => pathname === path,
+      (route) => route.fulfill({ json }),
+    );
+  await page.route("**/console/session", async (route) => {
+    const session = await (await route.fetch()).json();
+    await route.fulfill({ json: { ...session, methods: ["password", "token"] } });
+  });
+}
+
 /** Visits all views, and calls `look` in each. */
 async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Promise<void>): Promise<void> {
-  await tab.page.route("**/cluster", (route) => route.fulfill({ json: cluster }));
+  await pretendHub(tab);
   const following = tab.page.waitForResponse("**/db/changes?*");
   await tab.page.goto(at());
   await tab.shows(".frame", /Open the shop.*2 of 3 nodes/);
@@ -80,7 +127,17 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
     .first()
     .click();
   await look("changes");
+  await tab.link("Activity").click();
+  await tab.shows(".entry", /holds the write lock.*1,200 calls/s);
+  await look("activity");
+  await tab.link("Tokens").click();
+  await tab.shows(".tokens", longName);
+  await look("tokens");
+  await tab.link("Rejections").click();
+  await tab.shows(".rejections", longName);
+  await look("rejections");
   await tab.link("Cluster").click();
+  await tab.shows(".guests", longName);
   await tab.shows(".events", "n1 stopped answering");
   await tab.shows(".trends", "Memory");
   await look("cluster");
@@ -99,6 +156,9 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
   await tab.shows(".outage", "no majority");
   await tab.shows(tab.cell(1, 2), "Sinnerman");
   await look("no-majority");
+  await tab.button("Log in").click();
+  await tab.shows(".login", "Password");
+  await look("login");
 }
 
 /** Replaces times and durations with fixed strings, and hides the plots that change with time. */
@@ -120,10 +180,11 @@ describe.skipIf(!hasChromium)("the console's views", () => {
   test.each(screens)(
     "every console view passes the axe accessibility checks and fits the screen ($name)",
     async ({ name, options }) => {
-      const tab = await open("about:blank", { ...options, reducedMotion: "reduce" });
+      const tab = await open("about:blank", { ...options, reducedMotion: "reduce", timezoneId: "UTC" });
       const hashes: string[] = [];
       await tour(tab, database, async (view) => {
         expect.soft(await tab.violations(), view).toEqual([]);
+        expect.soft(await tab.cutOff(), view).toEqual([]);
         expect
           .soft(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth"), view)
           .toBe(0);

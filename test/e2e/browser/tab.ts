@@ -94,6 +94,17 @@ export class Tab {
       violations.flatMap(({ id, nodes }) => nodes.map(({ target, failureSummary }) => [id, target, failureSummary].join(": "))))`);
   }
 
+  /** Returns the text of the controls, headings and cells that reach past a side of the screen. Grids and result tabs scroll by design. */
+  cutOff(): Promise<readonly string[]> {
+    return this.page.evaluate(`[...document.querySelectorAll("a, button, input, select, h1, .count, th, td")]
+      .filter((element) => element.checkVisibility() && !element.closest(".grid, .result-tabs, .preview"))
+      .filter((element) => {
+        const { left, right } = element.getBoundingClientRect();
+        return left < 0 || right > document.body.clientWidth + 1;
+      })
+      .map((element) => element.textContent || element.outerHTML)`);
+  }
+
   /** Opens another tab of the same browser. */
   async another(url: string): Promise<Tab> {
     const page = await this.page.context().newPage();
