@@ -12,7 +12,7 @@ const fault = signal<string | null>(null);
 function Page(): VNode {
   const current = session.value;
   if (current === null) return <Fault text={fault.value} />;
-  return current.login === "needed" ? <Login methods={current.methods} /> : <Frame />;
+  return current.login === "needed" ? <Login session={current} /> : <Frame />;
 }
 
 loadSession().catch((error) => {

@@ -2,11 +2,15 @@
 import { effect, signal } from "@preact/signals";
 import { foldCase } from "../../core/sql/words/mod.ts";
 import { sendOnce, sendWithRetries, wasDenied } from "./connection.ts";
+import type { Credentials } from "./credentials.ts";
 
 export interface Session {
   /** "none": the node requires no login. */
   readonly login: "none" | "needed" | "done";
+  /** The first is the one that the node's users most likely have. */
   readonly methods: readonly ("password" | "token")[];
+  /** Why the last login no longer works. The node doesn't know of a "cookie" that the browser has dropped. */
+  readonly ended?: "forgotten" | "expired" | "token" | "password" | "permission" | "cookie";
   readonly user?: string | null;
   readonly permissions?: readonly string[];
   /** The only database that the user reaches. */
@@ -17,8 +21,6 @@ export interface Session {
   readonly loopback?: boolean;
   readonly recording_changes?: boolean;
 }
-
-type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
 
 const path = "console/session";
 
@@ -38,9 +40,12 @@ export function actionsOn(table: string): readonly string[] | undefined {
   return rules && ([rules[foldCase(table)], rules["*"]].find(Array.isArray) ?? []);
 }
 
+/** A login that has ended leads to the login page, even if the node also serves visitors without one. */
 export async function loadSession(): Promise<void> {
   const loaded = await sendWithRetries<Session>(path);
-  if (JSON.stringify(loaded) !== JSON.stringify(session.peek())) session.value = loaded;
+  if (session.peek()?.login === "done" && loaded.login !== "done")
+    session.value = { login: "needed", methods: loaded.methods, ended: loaded.ended ?? "cookie" };
+  else if (JSON.stringify(loaded) !== JSON.stringify(session.peek())) session.value = loaded;
 }
 
 /** The last session in which the page has shown data. */
@@ -65,13 +70,14 @@ effect(() => {
 /** Ends the login, and loads the page anew so that none of the user's data stays in it. */
 export async function logOut(): Promise<void> {
   await sendOnce(path, { method: "DELETE" });
-  location.replace("./");
+  location.replace(`./${location.search}`);
 }
 
-// A login may have expired.
+// A login may have ended. On the login page that is known, and a late answer could undo the next login.
 effect(() => {
   if (!wasDenied.value) return;
-  void loadSession()
+  const checked = session.peek()?.login === "needed" ? Promise.resolve() : loadSession();
+  void checked
     .catch(() => undefined)
     .finally(() => {
       wasDenied.value = false;

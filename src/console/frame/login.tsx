@@ -1,9 +1,25 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
+import { tokenMistake } from "../client/credentials.ts";
 import { logIn, type Session } from "../client/session.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
+
+const endings = {
+  forgotten: "the node has restarted, or the login has reached its limit of 12 hours",
+  expired: "its token has expired",
+  token: "its token has been withdrawn, or is no longer valid",
+  password: "the password has been changed, or the user removed",
+  permission: "you no longer have the permission to use the console",
+  cookie: "you have logged out in another tab, or the login has reached its limit of 12 hours",
+} as const;
+
+async function logInByToken(token: string): Promise<void> {
+  const mistake = tokenMistake(token);
+  if (mistake !== null) throw new Error(mistake);
+  await logIn({ token });
+}
 
 function Fields({ isToken }: { readonly isToken: boolean }): VNode {
   const fields = useFirstFocus<HTMLDivElement>("input");
@@ -24,8 +40,9 @@ function Fields({ isToken }: { readonly isToken: boolean }): VNode {
 }
 
 /** The page for a node with users or tokens. */
-export function Login({ methods }: Pick<Session, "methods">): VNode {
-  const isToken = useSignal(!methods.includes("password"));
+export function Login({ session }: { readonly session: Session }): VNode {
+  const { methods, ended } = session;
+  const isToken = useSignal(methods[0] === "token");
   const entering = useAction();
   return (
     <main class="login">
@@ -35,11 +52,12 @@ export function Login({ methods }: Pick<Session, "methods">): VNode {
           const form = new FormData(event.currentTarget);
           const secret = String(form.get("secret"));
           entering.start(() =>
-            logIn(isToken.value ? { token: secret.trim() } : { user: String(form.get("user")), password: secret }),
+            isToken.value ? logInByToken(secret.trim()) : logIn({ user: String(form.get("user")), password: secret }),
           );
         }}
       >
         <h1>quolite</h1>
+        {ended !== undefined && <p role="status">Your login has ended, because {endings[ended]}.</p>}
         <p class="quiet">Log in to {location.host}.</p>
         <Fields key={isToken.value} isToken={isToken.value} />
         <Fault

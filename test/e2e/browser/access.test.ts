@@ -29,7 +29,6 @@ describe.skipIf(!hasChromium)("the console", () => {
   const logIn = async (url: string, secret: string) => {
     const tab = await open(`${url}/console/#tokens`);
     tab.expected.push(/status of 40[19]/, /dialog: confirm/, connectionLost);
-    await tab.button("Use a token").click();
     await tab.page.getByLabel("Token").fill(secret);
     await tab.press("Enter");
     return tab;
@@ -55,6 +54,12 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(1, 2), "Nina Simone");
     await tab.shows(".outage, .live", /may be out of date.*\nWaiting/);
     expect(await tab.violations()).toEqual([]);
+    if (perms.includes("all")) {
+      await tab.link("Cluster").click();
+      await tab.link("Download").click();
+      await tab.shows(".backups .fault", "Nothing was downloaded. A backup needs a majority of the nodes.");
+      await tab.page.goBack();
+    }
     await other.start();
     await tab.shows(".outage, .live", /^Live$/);
   });
@@ -75,7 +80,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await admin.button("Withdraw shop").click();
     await admin.shows(".tokens tbody, .tokens code", /^$/);
     await shop.page.reload();
-    await shop.button("Use a token").waitFor();
+    await shop.page.getByLabel("Token").waitFor();
   });
 
   variant("the console offers the permissions of a guest, and lists and filters the connected guests", async () => {

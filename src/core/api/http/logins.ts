@@ -18,9 +18,11 @@ function keyOf(headers: Headers): string | null {
   return new RegExp(`(?:^|[;,] *)${cookieName(headers)}=(\\w+)`).exec(cookies)?.[1] ?? null;
 }
 
+export const hasLoginCookie = (headers: Headers): boolean => keyOf(headers) !== null;
+
 /** Returns whether the client has its own login page, in which case the browser must not prompt for a password. */
 export const hasLoginPage = (headers: Headers): boolean =>
-  headers.get("x-quolite-console") !== null || keyOf(headers) !== null;
+  headers.get("x-quolite-console") !== null || hasLoginCookie(headers);
 
 /**
  * Browser logins, kept in this node's memory. A cookie maps to an `Authorization` header that is checked again on every request, so

@@ -26,7 +26,7 @@ export { hasKeyHeader, markReplay, replayed, withIdempotencyKey, withImportKey }
 export { parseJson } from "./json-body.ts";
 export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./json-text.ts";
 export { licenseText } from "./license-text.ts";
-export type { Logins } from "./logins.ts";
+export { hasLoginCookie, type Logins } from "./logins.ts";
 export type { MetricDefinition, MetricSample, MetricSamples } from "./metric-samples.ts";
 export { isForOneDatabase, misdirection } from "./namespaces.ts";
 export { nodeStruct } from "./node-report.ts";

@@ -422,7 +422,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     }),
     "GET /console/session": op("getSession", "Get the caller's user and permissions", json("Session")),
     "POST /console/session": op("logIn", "Log in, and get a cookie", json("Session"), {
-      note: "A user needs the permission `ui`, and a token `query`.",
+      note: "This needs the permission `ui`. For a JSON Web Token, `query` is enough.",
       body: json("Login", { user: "ada", password: "secret" }),
       also: { 401: text },
     }),

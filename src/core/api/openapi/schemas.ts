@@ -318,6 +318,10 @@ const administration: Members = {
   Session: object(
     { login: choice("done", "none", "needed"), methods: listOf(choice("password", "token")) },
     {
+      ended: described(
+        choice("forgotten", "expired", "token", "password", "permission"),
+        "Why the login in the request's cookie no longer works.",
+      ),
       user: nullable(string),
       permissions: listOf(choice(...clientPermissions)),
       database: described(string, "The only database that this user reaches."),

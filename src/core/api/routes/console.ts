@@ -6,7 +6,9 @@ import {
   basicHeader,
   clientPermissions,
   type Decision,
+  type FindUser,
   isAboutData,
+  mayBeRevoked,
   webTokenOf,
 } from "../../auth/mod.ts";
 import { isUnchecked } from "../../base/mod.ts";
@@ -18,6 +20,8 @@ import {
   contentTypes,
   deniedResponse,
   deniedTokenText,
+  type HttpConfig,
+  hasLoginCookie,
   type Logins,
   parseJson,
   readBody,
@@ -77,7 +81,22 @@ const bodyBytesMax = 8_192;
 const notStored = { "Cache-Control": "no-store" };
 
 /** `GET /console/session`: the caller's user and permissions. The status is 200 without a login, too. */
-export const session: ApiHandler = (c) => describe(c, c.var.caller.authorization);
+export const session: ApiHandler = async (c) => describe(c, c.var.caller.authorization, await endingOf(c));
+
+type Ending = "forgotten" | "expired" | "token" | "password" | "permission";
+
+/** Returns why the login in the request's cookie no longer works, or undefined if it works or there is none. */
+async function endingOf(c: ApiContext): Promise<Ending | undefined> {
+  const { config, caller } = c.var;
+  if (config.authorizer === null || !hasLoginCookie(c.req.raw.headers)) return undefined;
+  if (caller.authorization === null) return "forgotten";
+  const origin = { authorization: caller.authorization, remoteAddress: caller.remoteAddress };
+  const { isKnown, decision } = await judge(config.authorizer, config.userOf, origin);
+  if (isUnchecked(decision)) return undefined;
+  if (isKnown) return decision === "allow" ? undefined : "permission";
+  if (decision === "expired") return "expired";
+  return mayBeRevoked(origin.authorization) ? "token" : "password";
+}
 
 /** `POST /console/session`: checks a password or a token, and sets a login cookie. */
 export const logIn =
@@ -91,9 +110,7 @@ export const logIn =
     const { config, caller } = c.var;
     if (config.authorizer === null) return describe(c, null);
     const origin = { authorization, remoteAddress: caller.remoteAddress };
-    const isKnown = (await config.userOf(origin)) !== null;
-    // For unknown credentials, the check of a permission returns the reason, such as an expired token.
-    const decision = await (isKnown ? admit(config.authorizer, origin) : config.authorizer(origin, ["all"]));
+    const { isKnown, decision } = await judge(config.authorizer, config.userOf, origin);
     if (isKnown && decision === "allow") {
       config.metrics.http.auth_ok++;
       c.header("Set-Cookie", logins.begin(c.req.raw.headers, authorization));
@@ -128,14 +145,32 @@ async function admit(authorizer: Authorizer, origin: Parameters<Authorizer>[0]):
   return typeof decision === "object" ? "allow" : decision;
 }
 
-async function describe(c: ApiContext, authorization: string | null): Promise<Response> {
+/** Checks the credentials of a login. */
+async function judge(
+  authorizer: Authorizer,
+  userOf: FindUser,
+  origin: Parameters<Authorizer>[0],
+): Promise<{ readonly isKnown: boolean; readonly decision: Decision }> {
+  const isKnown = (await userOf(origin)) !== null;
+  // For unknown credentials, the check of a permission returns the reason, such as an expired token.
+  return { isKnown, decision: await (isKnown ? admit(authorizer, origin) : authorizer(origin, ["all"])) };
+}
+
+/** Returns the ways to log in, the likeliest first. Without a file of users, a password can only be a token's secret. */
+function methodsOf({ authorizer, takesTokens, takesPasswords }: HttpConfig): readonly string[] {
+  if (authorizer === null) return [];
+  if (!takesTokens) return ["password"];
+  return takesPasswords ? ["password", "token"] : ["token", "password"];
+}
+
+async function describe(c: ApiContext, authorization: string | null, ended?: Ending): Promise<Response> {
   const { config, service, caller } = c.var;
   const { authorizer } = config;
   const origin = { authorization, remoteAddress: caller.remoteAddress };
-  const methods = authorizer === null ? [] : ["password", ...(config.takesTokens ? ["token"] : [])];
+  const methods = methodsOf(config);
   const decision = authorizer === null ? "allow" : await admit(authorizer, origin);
   if (isUnchecked(decision)) return send(c, deniedResponse(decision, []));
-  if (decision !== "allow") return c.json({ login: "needed", methods }, 200, notStored);
+  if (decision !== "allow") return c.json({ login: "needed", methods, ended }, 200, notStored);
   const user = await config.userOf(origin);
   const permissions: string[] = [];
   let binding: Binding | null = null;
@@ -147,6 +182,7 @@ async function describe(c: ApiContext, authorization: string | null): Promise<Re
   const about = {
     login: user === null ? "none" : "done",
     methods,
+    ended,
     user: user || null,
     permissions,
     database: binding?.database,

@@ -119,6 +119,7 @@ export class Exchange {
 
   /** Returns the request from which an admitted route must read the body. */
   guard<Request extends HttpRequest>(request: Request, context: RouteContext): Request {
+    if (this.#endpoint.rules.isLogin) return request;
     // A route that authorizes its requests itself needs at least `query`.
     return revocableRequest(request, context, this.#endpoint.rules.permissions ?? leastPermissions, () => {
       this.lateRefusal = revokedMeanwhile;

@@ -17,6 +17,8 @@ export interface RouteRules {
   readonly isInDatabase?: boolean;
   /** True if it reaches data only through SQL that runs with the request's options. Tokens with `tables` can use only such routes. */
   readonly keepsTableRules?: boolean;
+  /** True if its credentials are in the body. It must work although the request's cookie stands for a token that is no longer valid. */
+  readonly isLogin?: boolean;
   /** True if its requests are always logged, with the caller and the outcome. */
   readonly isAudited?: boolean;
   /** True if it is left out when another app mounts this one, because that app may have its own route at this path. */
