@@ -4,6 +4,8 @@ import { useEffect } from "preact/hooks";
 import { database, sendOnce, sendWithRetries } from "../client/connection.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
+import { cluster } from "../state/cluster.ts";
+import { canLogIn, checkedName, permissionsIn, termsOf } from "./token-form.ts";
 
 interface Token extends Readonly<Record<"db" | "expires" | "subject", string | null>> {
   readonly name: string;
@@ -21,20 +23,26 @@ interface Seen extends Readonly<Record<"outbox_pending" | "outbox_rejected", num
 
 const pathOf = (name: string): string => `tokens/${encodeURIComponent(name)}`;
 const headings = ["Name", "Permissions", "Database", "Tables", "Expires", "Guest last seen", "Action"];
+const usualPerms = "query, execute, ui";
 const fields = {
   Name: { name: "name", required: true },
-  Permissions: { name: "perms", required: true, defaultValue: "query, execute", list: "usual-perms" },
+  Permissions: { name: "perms", required: true, defaultValue: usualPerms, list: "usual-perms" },
   Database: { name: "db", placeholder: "all, or (default)", defaultValue: database ?? "" },
   Tables: { name: "tables", placeholder: 'all, or {"readings":["insert"]}', size: 28 },
   "Expires in": { name: "expires", placeholder: "never, or 720h" },
 };
 
-function parseTables(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new Error('Tables must be empty, or JSON such as {"*":["read"], "password_hashes":[]}.');
-  }
+async function hasDatabase(name: string): Promise<boolean> {
+  const page = await sendWithRetries<{ databases: { name: string }[] }>(`databases?limit=1&prefix=${name}`);
+  return page.databases[0]?.name === name;
+}
+
+/** Judges by the node's clock, as the node does. */
+function Expiry({ expires }: Pick<Token, "expires">): VNode {
+  if (expires === null) return <span class="quiet">never</span>;
+  const time = new Date(expires);
+  const isOver = time.getTime() <= (cluster.value?.time ?? Date.now());
+  return isOver ? <span class="bad">expired {time.toLocaleString()}</span> : <span>{time.toLocaleString()}</span>;
 }
 
 const ruleLine = ([table, actions]: readonly [string, readonly string[]]): VNode => (
@@ -55,6 +63,7 @@ export function TokensView(): VNode {
     next: null,
   });
   const created = useSignal<Token | null>(null);
+  const typedPerms = useSignal(usualPerms);
   const { start, isBusy, fault } = useAction();
   const { tokens, next } = list.value;
 
@@ -63,10 +72,10 @@ export function TokensView(): VNode {
     list.value = { ...page, tokens: after === "" ? page.tokens : [...tokens, ...page.tokens] };
   }
   async function create(form: FormData): Promise<void> {
-    const [name = "", perms = "", db, tables, expires] = [...form.values()].map(
-      (value) => String(value).trim() || undefined,
-    );
-    const body = { perms: perms.match(/[^\s,]+/g), db, tables: tables && parseTables(tables), expires };
+    const textOf = (field: string): string => String(form.get(field));
+    const name = checkedName(textOf("name"));
+    const typed = { perms: textOf("perms"), db: textOf("db"), tables: textOf("tables"), expires: textOf("expires") };
+    const body = termsOf(typed, await hasDatabase("all"));
     created.value = await sendOnce<Token>(pathOf(name), { body });
     await load();
   }
@@ -86,6 +95,9 @@ export function TokensView(): VNode {
       <div class="sheet tokens">
         <form
           class="actions"
+          onInput={({ currentTarget }) => {
+            typedPerms.value = String(new FormData(currentTarget).get("perms"));
+          }}
           onSubmit={(event) => {
             event.preventDefault();
             start(() => create(new FormData(event.currentTarget)));
@@ -97,8 +109,10 @@ export function TokensView(): VNode {
             </label>
           ))}
           <datalist id="usual-perms">
-            <option value="query">Reads</option>
-            <option value="query, execute">Reads and writes</option>
+            <option value="query, ui">Reads, also in the console</option>
+            <option value={usualPerms}>Reads and writes, also in the console</option>
+            <option value="query">An application that reads</option>
+            <option value="query, execute">An application that reads and writes</option>
             <option value="query, replicate">A guest that reads</option>
             <option value="query, execute, replicate">A guest that reads and writes</option>
           </datalist>
@@ -106,6 +120,11 @@ export function TokensView(): VNode {
             Create
           </button>
         </form>
+        <p class="quiet" aria-live="polite">
+          {canLogIn(permissionsIn(typedPerms.value))
+            ? "This token can log in to the console."
+            : "This token can’t log in to the console. For that, add the permission “ui”."}
+        </p>
         <Fault text={fault} />
         {created.value && (
           <p class="try" role="status">
@@ -124,11 +143,19 @@ export function TokensView(): VNode {
             {tokens.map(({ name, perms, db, tables, expires, subject, invalid, seen }) => (
               <tr key={name}>
                 <td>{subject === null ? name : `${name} (${subject})`}</td>
-                <td>{invalid ? "invalid: not sealed with the cluster key" : perms.join(", ")}</td>
-                <td>{db ?? <span class="quiet">all</span>}</td>
-                <td>{tables === undefined ? <span class="quiet">all</span> : Object.entries(tables).map(ruleLine)}</td>
-                <td>{expires === null ? <span class="quiet">never</span> : new Date(expires).toLocaleString()}</td>
-                <td>{seen === undefined ? <span class="quiet">never</span> : seenText(seen)}</td>
+                <td data-label="Permissions">
+                  {invalid ? "invalid: not sealed with the cluster key" : perms.join(", ")}
+                </td>
+                <td data-label="Database">{db ?? <span class="quiet">all</span>}</td>
+                <td data-label="Tables">
+                  {tables === undefined ? <span class="quiet">all</span> : Object.entries(tables).map(ruleLine)}
+                </td>
+                <td data-label="Expires">
+                  <Expiry expires={expires} />
+                </td>
+                <td data-label="Guest last seen">
+                  {seen === undefined ? <span class="quiet">never</span> : seenText(seen)}
+                </td>
                 <td>
                   <Button kind="link" label={`Withdraw ${name}`} onClick={() => start(() => withdraw(name))}>
                     Withdraw
