@@ -1,12 +1,13 @@
 /** A file that somebody has dropped or chosen. */
 import { signal } from "@preact/signals";
 import { may } from "../client/session.ts";
+import type { BackupKind } from "../cluster/backup-texts.ts";
 import { go } from "../state/address.ts";
 import { complain } from "../state/notice.ts";
 
 export interface Backup {
   readonly file: File;
-  readonly kind: "database" | "compressed" | "sql";
+  readonly kind: BackupKind;
 }
 
 /** A CSV or Excel file that waits to be imported. */
@@ -18,19 +19,56 @@ export const backupFile = signal<Backup | null>(null);
 /** Browsers number a second download as `orders.csv (1).gz`. */
 const gzippedTable = /\.(?:csv|tsv|json|ndjson|jsonl|xlsx)(?: ?\(\d+\))?\.gz$/i;
 
-export const isGzip = async (file: File): Promise<boolean> => (await startOf(file)).startsWith("\x1f\x8b");
+/** How quolite and `sqlite3` begin a dump. */
+const dumpStart = /^(?:\/\* WARNING: .*\*\/\r?\n)?PRAGMA foreign_keys=OFF;\r?\nBEGIN TRANSACTION;/;
+const headBytes = 256;
 
-const startOf = async (file: File): Promise<string> =>
-  String.fromCharCode(...new Uint8Array(await file.slice(0, 15).arrayBuffer()));
+/** Returns the first bytes, one character for each. */
+const headOf = async (content: Blob): Promise<string> =>
+  String.fromCharCode(...new Uint8Array(await content.slice(0, headBytes).arrayBuffer()));
 
-async function backupKind(file: File): Promise<Backup["kind"] | null> {
-  if ((await startOf(file)) === "SQLite format 3") return "database";
-  if (await isGzip(file)) return gzippedTable.test(file.name) ? null : "compressed";
-  return /\.sql$/i.test(file.name) ? "sql" : null;
+export const isGzip = async (file: File): Promise<boolean> => (await headOf(file)).startsWith("\x1f\x8b");
+
+/** Returns the content of a file that may be gzipped. It may end anywhere after `wantedBytes`. */
+async function unpacked(file: File, wantedBytes = Number.POSITIVE_INFINITY): Promise<Blob> {
+  if (!(await isGzip(file))) return file;
+  const reader = file.stream().pipeThrough(new DecompressionStream("gzip")).getReader();
+  const parts: Blob[] = [];
+  for (let bytes = 0; bytes < wantedBytes;) {
+    const { value } = await reader.read().catch(() => {
+      throw new Error(`${file.name} is damaged or incomplete. Download or compress it again.`);
+    });
+    if (value === undefined) break;
+    parts.push(new Blob([value]));
+    bytes += value.length;
+  }
+  reader.cancel().catch(() => undefined);
+  return new Blob(parts);
 }
 
-async function sort(file: File, fallback: Backup["kind"] | null): Promise<void> {
-  const kind = (await backupKind(file)) ?? fallback;
+/** Returns a dump that begins its transaction with further statements, so that they are undone if it fails. */
+export async function dumpWith(file: File, statements: string): Promise<Blob> {
+  const dump = await unpacked(file);
+  const at = dumpStart.exec(await headOf(dump))?.[0].length;
+  if (at === undefined) throw new Error(`${file.name} has changed. Choose it again.`);
+  return new Blob([dump.slice(0, at), statements, dump.slice(at)]);
+}
+
+/** Returns null for a file to import. With `isBackup`, the user has chosen the file for a restore. */
+async function backupKind(file: File, isBackup: boolean): Promise<BackupKind | null> {
+  const isCompressed = await isGzip(file);
+  if (isCompressed && !isBackup && gzippedTable.test(file.name)) return null;
+  const content = await unpacked(file, headBytes);
+  const head = await headOf(content);
+  if (head.startsWith("SQLite format 3")) return "database";
+  if (dumpStart.test(head)) return "dump";
+  if (!isBackup && !isCompressed && !/\.sql$/i.test(file.name)) return null;
+  if (content.size < headBytes && head.trim() === "") throw new Error(`${file.name} is empty, so nothing was loaded.`);
+  return "script";
+}
+
+async function sort(file: File, isBackup: boolean): Promise<void> {
+  const kind = await backupKind(file, isBackup);
   const permission = kind === null ? "execute" : "load";
   if (!may(permission)) throw new Error(`${file.name} needs the permission “${permission}”, which you don't have.`);
   if (kind === null) importedFile.value = file;
@@ -41,6 +79,6 @@ async function sort(file: File, fallback: Backup["kind"] | null): Promise<void> 
 }
 
 /** Leads to the import of a table, or for a backup to the cluster's page. */
-export const takeFile = (file: File): void => void sort(file, null).catch(complain);
+export const takeFile = (file: File): void => void sort(file, false).catch(complain);
 
-export const takeBackup = (file: File): void => void sort(file, "sql").catch(complain);
+export const takeBackup = (file: File): void => void sort(file, true).catch(complain);

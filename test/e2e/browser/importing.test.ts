@@ -37,7 +37,7 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
   test.each([
     ["a.tsv.gz", "n\tm\n1\t2\n", "dialog", "CREATE TABLE a "],
     ["a.ndjson.gz", '{"n":1}\n', "dialog", "CREATE TABLE a "],
-    ["a.sql.gz", "CREATE TABLE a (n);", ".proposal", "If it holds SQL, that is run."],
+    ["a.sql.gz", "CREATE TABLE a (n);", ".proposal", "This runs all statements of a.sql.gz"],
     ["backup.gz", "SQLite format 3\0", ".proposal", "replaces the whole database"],
   ])("the console detects whether the dropped file %s is a table or a backup", async (name, content, where, text) => {
     await (await drop(name, gzipSync(content))).shows(where, text);

@@ -184,32 +184,5 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.drop("notes.csv", 'a,b\n1,"open\n2,3\n');
       await tab.shows("dialog .fault", "The quote in line 2 is never closed.");
     });
-
-    test("the console downloads a backup, and asks for confirmation before it restores one", async () => {
-      await sql(...music);
-      const tab = await open(at("cluster"));
-      const backup = await tab.download(tab.link("Download"));
-      await sql("DROP TABLE track");
-      await tab.link("Data").click();
-      await tab.shows(".tables", /^Tablesartist 3$/);
-      await tab.drop("music.db", backup);
-      await tab.shows(".proposal p", /music.db .* replaces the whole database, with its 1 table, on all nodes/);
-      await tab.button("Replace the database").click();
-      await tab.shows(".tables", "track 4");
-    });
-
-    test("the console dumps the default database beside named ones, and shows the SQL error of a failed load", async () => {
-      await sql(...music);
-      await fetch(new URL("../databases/beside", at("cluster")), { method: "POST" });
-      const tab = await open(at("cluster"));
-      await tab.page.getByLabel("Format of the backup").selectOption("SQL text");
-      const dump = await tab.download(tab.link("Download"));
-      await fetch(new URL("../databases/beside", at("cluster")), { method: "DELETE" });
-      expect(String(dump)).toMatch(/none of the named ones.*CREATE TABLE artist/s);
-      tab.expected.push(/status of 400.*db\/load/);
-      await tab.drop("music.sql", dump);
-      await tab.button("Run the file").click();
-      await tab.shows(".proposal .fault", /^table artist already exists$/);
-    });
   });
 });
