@@ -1,5 +1,6 @@
 /** Saves results as files. */
 
+import { signal } from "@preact/signals";
 import { csvParts, jsonParts } from "../../core/tabular/writing/mod.ts";
 import { type Result, readOne } from "../client/statements.ts";
 import { counted } from "../parts/wording.ts";
@@ -20,11 +21,26 @@ export function exportResult(name: string, format: Format, { columns = [], value
   notify(`Exported ${counted(values.length, "row")}`);
 }
 
+/** The export whose rows the node is reading. */
+export const runningExport = signal<AbortController | null>(null);
+
+/** Ends the request. The node ends a statement whose client is gone. */
+export function stopExport(): void {
+  runningExport.peek()?.abort();
+  notify("Stopped the export");
+}
+
 /** Runs a query again for all its rows and whole values, and saves them. */
 export async function exportQuery(name: string, format: Format, sql: string): Promise<void> {
-  notify("Reading all rows…");
-  const result = await readOne(sql, { rowsMax: exportRowsMax, isUsersSql: true });
-  if (result.more)
-    throw new Error(`A browser can export ${counted(exportRowsMax, "row")}. Filter them, or download a backup.`);
-  exportResult(name, format, result);
+  if (runningExport.peek() !== null) throw new Error("Another export is still running. Wait for it, or stop it.");
+  const controller = new AbortController();
+  runningExport.value = controller;
+  try {
+    const result = await readOne(sql, { rowsMax: exportRowsMax, isUsersSql: true, signal: controller.signal });
+    if (result.more)
+      throw new Error(`A browser can export ${counted(exportRowsMax, "row")}. Filter them, or download a backup.`);
+    exportResult(name, format, result);
+  } finally {
+    runningExport.value = null;
+  }
 }

@@ -1,7 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { keyParameter, ticketRequest } from "../../core/client/protocol/mod.ts";
 import {
   type Choices,
   creationOf,
@@ -15,8 +14,6 @@ import {
   textIn,
 } from "../../core/tabular/reading/mod.ts";
 import { tableNameOf } from "../../core/tabular/writing/mod.ts";
-import { NoResponse, send, sendOnce, slots } from "../client/connection.ts";
-import { unknownOutcome } from "../client/statements.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
 import { Dialog } from "../parts/dialog.tsx";
@@ -24,12 +21,13 @@ import { useFirstFocus } from "../parts/hooks.ts";
 import { counted, lineOf, sizeText } from "../parts/wording.ts";
 import { go, tableLink } from "../state/address.ts";
 import { touch } from "../state/counts.ts";
-import { notify } from "../state/notice.ts";
+import { complain, notify } from "../state/notice.ts";
 import { loadSchema, tableNamed, tables } from "../state/schema.ts";
 import { importedFile, isGzip } from "./chosen-file.ts";
 import { ImportChoices } from "./import-choices.tsx";
 import { orFault, planInto, targetsOf } from "./import-plan.ts";
 import { Preview } from "./import-preview.tsx";
+import { sendImport } from "./import-request.ts";
 
 const [linesShown, bytesRead] = [50, 200_000];
 
@@ -110,28 +108,24 @@ async function contentOf(file: File): Promise<Uint8Array> {
   return new Uint8Array(content);
 }
 
-/** Sends the file itself, which the node reads as the preview did. */
+/** Sends the file itself, which the node reads as the preview did. Stops when the dialog no longer shows the file. */
 async function store(file: File, source: Source, { table, remarks }: Plan, choices: Choices): Promise<void> {
   const { page = 0, mark: decimal, hasHead: header, isLossless: lossless, columns, ...others } = choices;
   const sheet = isWorkbook(source) ? source[page]?.name : undefined;
   const given = { table, decimal, header, lossless, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
-  await slots.refresh(() =>
-    send("db/execute", { body: JSON.parse(ticketRequest()) }, (answer) => answer.text()).catch(String),
-  );
-  const { rows, warnings } = await sendOnce<{ rows: number; warnings: string[] }>(
-    `db/import?${query}&${keyParameter(slots.take())}`,
-    {
-      body: file,
-    },
-  ).catch((error) => {
-    throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
+  const controller = new AbortController();
+  const unsubscribe = importedFile.subscribe((shown) => {
+    if (shown === file) return;
+    controller.abort();
+    notify(`Stopped the import. The node may have stored all rows just before, so look at ${table}.`, true);
   });
-  await loadSchema();
+  const { rows, warnings } = await sendImport(file, query, controller.signal).finally(unsubscribe);
+  await loadSchema().catch(complain);
   const name = tableNamed(table)?.name ?? table;
   touch([name]);
-  close();
+  if (importedFile.peek() === file) close();
   go(tableLink(name));
   const news = warnings.filter((warning) => !remarks.includes(warning));
   notify([`Imported ${counted(rows, "row")} into ${name}`, ...news].join(". "), news.length > 0);
@@ -229,9 +223,7 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
       </ul>
       <footer>
         <span class="quiet grow">{plan && "All rows or none."}</span>
-        <Button isBusy={storing.isBusy} onClick={close}>
-          Cancel
-        </Button>
+        <Button onClick={close}>{storing.isBusy ? "Stop" : "Cancel"}</Button>
         {plan && reading && (
           <button type="submit" class="main" aria-disabled={storing.isBusy || undefined}>
             {storing.isBusy ? "Importing…" : `Import ${counted(reading.rowCount, "row")}`}

@@ -107,6 +107,7 @@ export function Frame(): VNode {
   const { view, table } = address.value;
   const ImportDialog = importedFile.value && later()?.ImportDialog;
   const StallBanner = may("all") && parts.value?.StallBanner;
+  const ExportNote = parts.value?.ExportNote;
   useLayoutEffect(start, []);
   useEffect(() => {
     isListOpen.value = false;
@@ -162,6 +163,7 @@ export function Frame(): VNode {
         <View />
         <SaveBar />
         <div role="status">
+          {ExportNote && <ExportNote />}
           {notice.value && <p class={notice.value.isError ? "notice error" : "notice"}>{notice.value.text}</p>}
         </div>
       </main>

@@ -9,6 +9,7 @@ export { TokensView } from "../cluster/tokens-view.tsx";
 export { RowPanel } from "../data/row-panel.tsx";
 export { Structure } from "../data/structure.tsx";
 export { exportQuery } from "../files/export.ts";
+export { ExportNote } from "../files/export-note.tsx";
 export { ImportDialog } from "../files/import-dialog.tsx";
 export { QueryView } from "../query/query-view.tsx";
 export { ShopNote } from "./shop-note.tsx";
