@@ -14,25 +14,25 @@ export interface Point extends Place {
   readonly value: number;
 }
 
-interface Props {
+interface Props<P extends Point> {
   readonly label: string;
   /** The pieces of the line, which are not joined. */
-  readonly pieces: readonly (readonly Point[])[];
+  readonly pieces: readonly (readonly P[])[];
   /** Ascending places from one end of the axis to the other. As many are named as fit. */
   readonly axis: readonly Place[];
   /** Events, which get a vertical line. */
   readonly marks?: readonly Place[];
-  format(value: number): string;
+  format(value: number, point: P): string;
 }
 
 /** A line chart that fills its box, and shows the value under the pointer. */
-export function Plot({ label, pieces, axis, marks = [], format }: Props): VNode {
+export function Plot<P extends Point>({ label, pieces, axis, marks = [], format }: Props<P>): VNode {
   const box = useRef<HTMLDivElement>(null);
   const { width, height } = useSize(box);
   const pointedPx = useSignal<number | null>(null);
   const points = pieces.flat();
   const ticks = ticksFor(points.map(({ value }) => value));
-  const tickTexts = ticks.map((tick) => tick.toLocaleString("en", { maximumFractionDigits: 8 }));
+  const tickTexts = ticks.map((tick) => tick.toLocaleString("en", { maximumSignificantDigits: 12 }));
   const low = ticks[0] ?? 0;
   const high = ticks.at(-1) ?? 1;
   const first = axis[0]?.place ?? 0;
@@ -45,7 +45,7 @@ export function Plot({ label, pieces, axis, marks = [], format }: Props): VNode 
   const bottom = height - 28;
   const x = ({ place }: Place): number => left + ((right - left) * (place - first)) / (last - first || 1);
   const y = (value: number): number => bottom - ((bottom - top) * (value - low)) / (high - low);
-  const nearest = (px: number): Point | undefined =>
+  const nearest = (px: number): P | undefined =>
     points.reduce(
       (best, point) => (best && Math.abs(x(best) - px) <= Math.abs(x(point) - px) ? best : point),
       points[0],
@@ -107,7 +107,7 @@ export function Plot({ label, pieces, axis, marks = [], format }: Props): VNode 
             <>
               <circle cx={x(pointed)} cy={y(pointed.value)} r={4} />
               <text class="pointed" x={x(pointed)} y={14} text-anchor={anchorAt(pointed)}>
-                {pointed.name}: {format(pointed.value)}
+                {pointed.name}: {format(pointed.value, pointed)}
               </text>
             </>
           )}

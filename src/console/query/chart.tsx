@@ -6,7 +6,7 @@ import { decimalsOf } from "../grid/layout.ts";
 import { Button, Empty } from "../parts/controls.tsx";
 import { Plot } from "../parts/plot.tsx";
 import { counted, lineOf } from "../parts/wording.ts";
-import { measuresOf, numberOf, placesOf, ticksFor } from "./series.ts";
+import { labelling, measuresOf, numberOf, placesOf, ticksFor } from "./series.ts";
 
 const barsMax = 200;
 
@@ -16,12 +16,13 @@ interface Props {
   readonly label: string;
 }
 
-/** Returns a function that writes all numbers of a column with equally many decimals. */
-function formatOf({ rows, measure }: Props): (value: number) => string {
+/** Returns a function that writes the number of a row, with as many decimals as the others. */
+function formatOf({ rows, measure }: Props): (row: Row | undefined) => string {
   const isSmall = rows.every((row) => !(Math.abs(numberOf(row[measure])) >= 1));
-  const digits = Math.min(isSmall ? 6 : 2, Math.max(...rows.map((row) => decimalsOf(row[measure] ?? null))));
-  const format = new Intl.NumberFormat("en", { minimumFractionDigits: digits, maximumFractionDigits: digits });
-  return (value) => (Number.isNaN(value) ? "" : format.format(value));
+  const labelOf = labelling(
+    Math.min(isSmall ? 6 : 2, Math.max(...rows.map((row) => decimalsOf(row[measure] ?? null)))),
+  );
+  return (row) => labelOf(row?.[measure]);
 }
 
 function Bars(props: Props): VNode {
@@ -45,7 +46,7 @@ function Bars(props: Props): VNode {
               {!Number.isNaN(value) && (
                 <i style={{ marginLeft: share(Math.min(0, value) - low), width: share(Math.abs(value)) }} />
               )}
-              <b>{format(value)}</b>
+              <b>{format(rows[at])}</b>
             </div>
           </li>
         );
@@ -61,10 +62,12 @@ function Line(props: Props & { readonly places: readonly number[] }): VNode {
       name: lineOf(row[0] ?? null, 24),
       place: props.places[at] ?? 0,
       value: numberOf(row[props.measure]),
+      row,
     }))
     .filter(({ value }) => !Number.isNaN(value))
     .sort((a, b) => a.place - b.place);
-  return <Plot label={props.label} pieces={[points]} axis={points} format={formatOf(props)} />;
+  const format = formatOf(props);
+  return <Plot label={props.label} pieces={[points]} axis={points} format={(_, { row }) => format(row)} />;
 }
 
 /** One column of numbers over the first column: bars for names, and a line for times and ordered numbers. */

@@ -1,8 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { session } from "../client/session.ts";
 import { Button } from "../parts/controls.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
+import { go } from "../state/address.ts";
+import { notify } from "../state/notice.ts";
 import { kept } from "../state/remembered.ts";
 import { history } from "./runs.ts";
 
@@ -11,10 +12,23 @@ interface NamedQuery {
   readonly link: string;
 }
 
-const named = kept<readonly NamedQuery[]>(`queries of ${session.peek()?.user ?? ""}`, []);
+const named = kept<readonly NamedQuery[]>("queries", []);
 
 function forget(name: string): void {
-  named.value = named.peek().filter((query) => query.name !== name);
+  named.update((queries) => queries.filter((query) => query.name !== name));
+}
+
+function keep(added: NamedQuery): void {
+  named.update((queries) => [added, ...queries.filter(({ name }) => name !== added.name)]);
+  if (!named.isStored)
+    notify(`The browser’s storage is full or turned off, so a reload will lose “${added.name}”.`, true);
+}
+
+/** A browser ignores a link to the present address, but the editor may have another text by now. */
+function reopen(event: MouseEvent, link: string): void {
+  if (location.hash !== link) return;
+  event.preventDefault();
+  go(link, "replace");
 }
 
 function NameField({ end }: { readonly end: (name: string) => void }): VNode {
@@ -45,12 +59,10 @@ export function History({ link, open }: Props): VNode {
   const isNaming = useSignal(false);
   function end(name: string): void {
     isNaming.value = false;
-    if (name === "" || link === null) return;
-    forget(name);
-    named.value = [{ name, link }, ...named.peek()];
+    if (name !== "" && link !== null) keep({ name, link });
   }
   return (
-    <section class="history wide" aria-label="History">
+    <section class="history" aria-label="History">
       <header>
         <h2>{named.value.length > 0 ? "Named" : "History"}</h2>
         {link !== null && (
@@ -68,7 +80,9 @@ export function History({ link, open }: Props): VNode {
       <ul>
         {named.value.map((query) => (
           <li key={query.name}>
-            <a href={query.link}>{query.name}</a>
+            <a href={query.link} onClick={(event) => reopen(event, query.link)}>
+              {query.name}
+            </a>
             <Button kind="text" class="icon on-hover" label={`Forget ${query.name}`} onClick={() => forget(query.name)}>
               ×
             </Button>

@@ -6,18 +6,37 @@ import { isTelephone, useFirstFocus } from "../parts/hooks.ts";
 import { Proposal } from "../parts/proposal.tsx";
 import { isRead, type Statement, splitStatements } from "../sql/statements.ts";
 import { type Address, address, go } from "../state/address.ts";
-import { remembered } from "../state/remembered.ts";
+import { rememberedInTab } from "../state/remembered.ts";
 import { tables } from "../state/schema.ts";
 import { Editor } from "./editor.ts";
 import { History } from "./history.tsx";
+import { addressMark, markAddress } from "./own-address.ts";
 import type { Question } from "./rehearsal.ts";
 import { isChart, isLive, linkTo, Results } from "./results.tsx";
-import { answer, history, outcome, question, running, runOrAsk, runReads, scriptOf, stop } from "./runs.ts";
+import {
+  addToHistory,
+  answer,
+  history,
+  outcome,
+  question,
+  running,
+  runOrAsk,
+  runReads,
+  scriptOf,
+  stop,
+} from "./runs.ts";
 
-const text = remembered("draft", "");
+const text = rememberedInTab("draft", "");
 
 /** Browsers refuse much longer addresses. */
 const linkLengthMax = 100_000;
+
+/** Puts the editor's text into the history before another takes its place. */
+function setDraftAside(next: string): void {
+  const plain = (sql: string): string => sql.trim().replace(/;$/, "");
+  const draft = text.peek();
+  if (!["", next, ...history.peek()].map(plain).includes(plain(draft))) addToHistory(draft.trim());
+}
 
 function Asking({ asked }: { readonly asked: Question }): VNode {
   const bar = useFirstFocus<HTMLDivElement>("button");
@@ -44,6 +63,8 @@ export function QueryView(): VNode {
   const editor = useRef<Editor | null>(null);
   /** The address that this view has set itself. */
   const own = useRef<Address | null>(null);
+  /** The address with which the view has appeared, as after a reload. */
+  const first = useRef(address.peek());
 
   function run(isAll: boolean): void {
     const statements = editor.current?.statements(isAll) ?? [];
@@ -58,6 +79,7 @@ export function QueryView(): VNode {
   }
 
   function open(sql: string): void {
+    setDraftAside(sql);
     editor.current?.setText(sql);
     if (!isTelephone()) editor.current?.focus();
   }
@@ -79,12 +101,15 @@ export function QueryView(): VNode {
     const { view, parameters } = address.value;
     const { sql, live, chart } = parameters;
     if (view !== "query" || sql === undefined || address.value === own.current) return;
-    // An unfinished text must not get lost.
-    const draft = text.peek().trim();
-    if (draft !== "" && !draft.includes(sql) && !history.peek().includes(draft))
-      history.value = [draft, ...history.peek()];
-    if (!draft.includes(sql) || scriptOf(outcome.peek()?.statements ?? []) !== sql) open(sql);
-    [isLive.value, isChart.value, outcome.value] = [live !== undefined, chart !== undefined, null];
+    const mark = addressMark();
+    // A reload, or a return from another view, brings the results back and leaves the text alone.
+    const isReturn = mark === "this user" && address.value === first.current;
+    if (mark === "another user" || (isReturn && text.peek() === "")) return go("#query", "replace");
+    if (!isReturn) open(sql);
+    markAddress();
+    isLive.value = live !== undefined;
+    isChart.value = chart !== undefined;
+    outcome.value = null;
     const statements = splitStatements(sql);
     if (statements.length > 0 && statements.every(isRead)) void runReads(statements);
   }, [address.value]);
@@ -94,6 +119,7 @@ export function QueryView(): VNode {
     if (statements === undefined || address.peek().view !== "query") return;
     const link = linkTo(scriptOf(statements));
     go(statements.every(isRead) && link.length <= linkLengthMax ? link : "#query", "replace");
+    markAddress();
     own.current = address.peek();
   }, [outcome.value, isLive.value, isChart.value]);
 

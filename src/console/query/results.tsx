@@ -12,6 +12,7 @@ import { isRead, type Statement } from "../sql/statements.ts";
 import { queryLink } from "../state/address.ts";
 import { complain, notify } from "../state/notice.ts";
 import { Chart } from "./chart.tsx";
+import { type Effect, remainsOf } from "./effects.ts";
 import { ResultGrid } from "./result-grid.tsx";
 import { fault, type Outcome, outcome, running, scriptOf } from "./runs.ts";
 
@@ -22,11 +23,20 @@ export const isChart = signal(false);
 export const linkTo = (sql: string): string =>
   queryLink({ sql, live: isLive.value ? "" : undefined, chart: isChart.value ? "" : undefined });
 
-function summaryOf({ verb }: Statement, { columns, values = [], more, rows_affected = 0, error }: Result): string {
+function summaryOf({ verb }: Statement, result: Result, effect: Effect | undefined): string {
+  const { columns, values = [], more, rows_affected = 0, error } = result;
   if (error !== undefined) return "Error";
+  if (effect === "undone") return "Undone";
   if (columns !== undefined && columns.length > 0) return `${more ? "The first " : ""}${counted(values.length, "row")}`;
   const done = { INSERT: "added", REPLACE: "written", UPDATE: "changed", DELETE: "deleted" }[verb];
   return done === undefined ? "Done" : `${counted(rows_affected, "row")} ${done}`;
+}
+
+/** Returns the error of a result, and what its script has changed all the same. */
+function errorOf({ statements, effects }: Outcome, { error }: Result): string | null {
+  if (error === undefined) return null;
+  const remains = remainsOf(statements, effects);
+  return remains === null ? error : `${error}\n${remains}`;
 }
 
 /** Returns the newest result of a live statement, or null. */
@@ -85,7 +95,7 @@ interface ResultsProps {
 /** The bar below the editor, and the results. */
 export function Results({ children, catchUp }: ResultsProps): VNode {
   const shown = outcome.value;
-  const { statements = [], results = [] } = shown ?? {};
+  const { statements = [], results = [], effects = [] } = shown ?? {};
   const picked = useSignal<{ readonly of: Outcome | null; readonly tab: number } | null>(null);
   const failed = results.findIndex(({ error }) => error !== undefined);
   const tab = picked.value?.of === shown ? picked.value.tab : failed >= 0 ? failed : results.length - 1;
@@ -94,7 +104,7 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
   const live = useLiveResult(mayBeLive && isLive.value ? statement.sql : null, shown);
   const result = (mayBeLive && live) || first;
   const hasRows = result?.columns !== undefined && result.columns.length > 0;
-  const summary = statement && result && summaryOf(statement, result);
+  const summary = statement && result && summaryOf(statement, result, effects[tab]);
   return (
     <>
       <div class="bar tools">
@@ -125,15 +135,9 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
                 if (at === 1 && mayBeLive) catchUp(statement);
               }}
             />
-            <Button class="wide" onClick={() => save("csv", statement, result)}>
-              CSV
-            </Button>
-            <Button class="wide" onClick={() => save("lossless.csv", statement, result)}>
-              Lossless CSV
-            </Button>
-            <Button class="wide" onClick={() => save("json", statement, result)}>
-              JSON
-            </Button>
+            <Button onClick={() => save("csv", statement, result)}>CSV</Button>
+            <Button onClick={() => save("lossless.csv", statement, result)}>Lossless CSV</Button>
+            <Button onClick={() => save("json", statement, result)}>JSON</Button>
             <Button onClick={() => void share(statements)}>Share</Button>
           </>
         )}
@@ -143,7 +147,7 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
           <Choice
             options={results.map(
               (one, at) =>
-                `${at + 1}. ${statements[at]?.verb}: ${statements[at] ? summaryOf(statements[at], one).toLowerCase() : ""}`,
+                `${at + 1}. ${statements[at]?.verb}: ${statements[at] ? summaryOf(statements[at], one, effects[at]).toLowerCase() : ""}`,
             )}
             chosen={tab}
             choose={(at) => {
@@ -152,17 +156,12 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
           />
         </div>
       )}
-      <Fault
-        text={
-          fault.value ??
-          (result?.error && `${result.error}${shown?.isUndone ? "\nNone of the statements has changed anything." : ""}`)
-        }
-      />
+      <Fault text={fault.value ?? (shown && result && errorOf(shown, result))} />
       <div class={running.value ? "result waiting" : "result"} key={`${shown?.tookMs} ${tab}`}>
         {result && hasRows && (isChart.value ? <Chart result={result} /> : <ResultGrid result={result} />)}
         {result && !hasRows && result.error === undefined && (
           <Empty>
-            <p>{shown?.isUndone ? "Undone" : summary}.</p>
+            <p>{summary}.</p>
           </Empty>
         )}
       </div>

@@ -6,21 +6,27 @@ import { messageOf } from "../parts/wording.ts";
 import { fitsTransaction, isRead, type Statement } from "../sql/statements.ts";
 import { recount } from "../state/counts.ts";
 import { notify } from "../state/notice.ts";
-import { remembered } from "../state/remembered.ts";
+import { owner, remembered } from "../state/remembered.ts";
+import { type Effect, effectsOf } from "./effects.ts";
 import { type Question, questionFor } from "./rehearsal.ts";
 
 export interface Outcome {
   readonly statements: readonly Statement[];
   readonly results: readonly Result[];
   readonly tookMs: number;
-  /** Whether an error has undone the statements before it. */
-  readonly isUndone: boolean;
+  /** What has become of each statement that has a result. */
+  readonly effects: readonly Effect[];
 }
 
-const [historyMax, rememberedLengthMax] = [50, 20_000];
+const historyMax = 50;
+const rememberedLengthMax = 20_000;
 
-/** Scripts that have run, the newest first. */
+/** Scripts that have run, and drafts that the editor has given up for another text. The newest comes first. */
 export const history = remembered<readonly string[]>("history", []);
+
+export function addToHistory(script: string): void {
+  history.update((scripts) => [script, ...scripts.filter((old) => old !== script)].slice(0, historyMax));
+}
 
 export const outcome = signal<Outcome | null>(null);
 export const fault = signal<string | null>(null);
@@ -32,6 +38,13 @@ export const running = signal<{
   mayWrite: boolean;
 } | null>(null);
 
+// The next login may be somebody else's.
+owner.subscribe(() => {
+  outcome.value = null;
+  fault.value = null;
+  question.value = null;
+});
+
 export const scriptOf = (statements: readonly Statement[]): string => statements.map(({ sql }) => sql).join(";\n");
 
 /** Ends the request. The node ends a statement whose client is gone. */
@@ -40,6 +53,7 @@ export function stop(): void {
   if (stopped === null) return;
   stopped.controller.abort();
   running.value = null;
+  outcome.value = null;
   fault.value = stopped.mayWrite
     ? "Stopped. The write may have been carried out already, so look at the data."
     : "Stopped.";
@@ -69,12 +83,12 @@ async function send(statements: readonly Statement[], mayWrite: boolean, signal:
   const isAtomic = mayWrite && statements.length > 1 && statements.every(fitsTransaction);
   const [script, startMs, request] = [scriptOf(statements), performance.now(), running.peek()];
   if (request !== null) request.mayWrite = mayWrite;
-  if (script.length <= rememberedLengthMax)
-    history.value = [script, ...history.peek().filter((old) => old !== script)].slice(0, historyMax);
+  if (script.length <= rememberedLengthMax) addToHistory(script);
   const results = await (mayWrite ? run(texts, isAtomic, limits) : read(texts, { ...limits, isUsersSql: true }));
   signal.throwIfAborted();
-  const isUndone = isAtomic && results.some(({ error }) => error !== undefined);
-  outcome.value = { statements, results, tookMs: performance.now() - startMs, isUndone };
+  const failures = results.map(({ error }) => error !== undefined);
+  const effects = effectsOf(statements, failures, isAtomic);
+  outcome.value = { statements, results, tookMs: performance.now() - startMs, effects };
   if (mayWrite) void recount();
 }
 

@@ -7,6 +7,21 @@ export function numberOf(value: Value | undefined): number {
   return Number.isFinite(number) ? number : Number.NaN;
 }
 
+const smallFormat = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
+
+/** Returns a function that writes values with `decimals` decimals. It keeps the first digits of a small number, and all of a large integer. */
+export function labelling(decimals: number): (value: Value | undefined) => string {
+  const format = new Intl.NumberFormat("en", { minimumFractionDigits: decimals, maximumFractionDigits: decimals });
+  return (value = null) => {
+    const number = numberOf(value);
+    if (Number.isNaN(number)) return "";
+    const text = textOf(value);
+    if (/^-?\d+$/.test(text)) return format.format(BigInt(text));
+    if (Math.abs(number) >= 1 || Number(number.toFixed(decimals)) === number) return format.format(number);
+    return Math.abs(number) < 1e-6 ? number.toExponential(2) : smallFormat.format(number);
+  };
+}
+
 const isNumeric = (rows: readonly Row[], column: number): boolean =>
   rows.some((row) => isNumber(row[column] ?? null)) &&
   rows.every((row) => row[column] === null || isNumber(row[column] ?? null));
