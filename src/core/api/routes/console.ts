@@ -30,12 +30,13 @@ import {
   textError,
 } from "../http/mod.ts";
 
-/** `/` and `/console`: redirect to the console. The body is for clients that don't follow redirects. */
+/** `/` and `/console`: redirect to the console of the same database. The body is for clients that don't follow redirects. */
 export const consoleRedirect =
   (status: 301 | 302, phrase: string): ApiHandler =>
   (c) => {
     const { method } = c.req;
-    const location = consolePath(c);
+    const database = new URLSearchParams(c.var.target.rawQuery ?? "").get("db");
+    const location = consolePath(c) + (database === null ? "" : `?db=${encodeURIComponent(database)}`);
     if (method === "GET" || method === "HEAD") c.header("Content-Type", contentTypes.html);
     const body = method === "GET" ? `<a href="${location}">${phrase}</a>.\n\n` : null;
     return c.newResponse(body, status, { Location: location });
