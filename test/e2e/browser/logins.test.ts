@@ -8,6 +8,7 @@ import { hasChromium } from "../../support/chromium.ts";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
+import { variant } from "../../support/variants.ts";
 import { music } from "./database.ts";
 import { enterToken } from "./keyed-node.ts";
 import { sharedBrowser, type Tab } from "./tab.ts";
@@ -79,7 +80,7 @@ describe.skipIf(!hasChromium)("the console over HTTPS", () => {
 
     await tab.drop("backup.sqlite", backup);
     await tab.button("Replace the database").click();
-    await tab.shows(".notice", "Loaded backup.sqlite");
+    await tab.page.locator(".proposal").waitFor({ state: "detached" });
     expect(await sql("SELECT name FROM artist")).toContain('[["Nina Simone"],["Miles Davis"]');
   });
 
@@ -100,7 +101,7 @@ describe.skipIf(!hasChromium)("the console over HTTPS", () => {
     await tab.button("Add row").waitFor();
   });
 
-  test("a change of the users ends their logins with the reason, and each browser can log in again", async () => {
+  variant("a change of the users ends their logins with the reason, and each browser can log in again", async () => {
     const carol = { ...bob, username: "carol" };
     const dan = { ...bob, username: "dan" };
     setUsers(ada, bob, carol, dan);

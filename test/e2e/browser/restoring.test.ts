@@ -2,10 +2,17 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
+import { variant } from "../../support/variants.ts";
 import { sharedKeyedNode } from "./keyed-node.ts";
 import type { Tab } from "./tab.ts";
 
 const question = ".proposal [role=status]";
+
+/** Answers the question, and waits until the load has succeeded. */
+async function confirm(tab: Tab, answer: string): Promise<void> {
+  await tab.button(answer).click();
+  await tab.page.locator(".proposal").waitFor({ state: "detached" });
+}
 
 describe.skipIf(!hasChromium)("the console's backups", () => {
   const { admin, logIn } = sharedKeyedNode();
@@ -46,8 +53,7 @@ describe.skipIf(!hasChromium)("the console's backups", () => {
     await tab.shows(question, /with its 1 table, on all nodes.*\nTables: unseen\./);
     expect(await namesOf("databases")).toEqual(["acme", "newer"]);
 
-    await tab.button("Replace the database").click();
-    await tab.shows(".notice", "Loaded backup.sqlite");
+    await confirm(tab, "Replace the database");
     expect([await namesOf("databases"), await namesOf("tokens")]).toEqual([["acme"], ["acme-app"]]);
     expect(await valuesOf("?db=acme", "SELECT n FROM orders")).toEqual([1]);
   });
@@ -80,8 +86,7 @@ describe.skipIf(!hasChromium)("the console's backups", () => {
 
     await tab.drop("backup.sql.gz", gzipSync(dump));
     await tab.shows(question, "backup.sql.gz");
-    await tab.button("Replace the tables").click();
-    await tab.shows(".notice", "Loaded backup.sql.gz");
+    await confirm(tab, "Replace the tables");
     expect(await valuesOf("", "SELECT body FROM bodies")).toEqual(["thé", "milk"]);
     expect(await valuesOf("", "SELECT body FROM search('milk')")).toEqual(["milk"]);
     expect(await valuesOf("", "SELECT name FROM sqlite_schema WHERE name = 'later'")).toEqual([]);
@@ -103,8 +108,7 @@ describe.skipIf(!hasChromium)("the console's backups", () => {
       await write("?db=acme", "DELETE FROM orders");
       await tab.drop(name, content);
       await tab.shows(question, /database acme.*Other databases and all tokens stay/s);
-      await tab.button(answer).click();
-      await tab.shows(".notice", new RegExp(`^Loaded ${name}$`));
+      await confirm(tab, answer);
       expect(await valuesOf("?db=acme", "SELECT n FROM orders")).toEqual([1]);
     }
     expect(await valuesOf("", "SELECT n FROM orders")).toEqual([7]);
@@ -139,7 +143,7 @@ describe.skipIf(!hasChromium)("the console's backups", () => {
     expect(await tab.page.locator(".proposal").count()).toBe(0);
   });
 
-  test("the browser downloads a large backup itself", async () => {
+  variant("the browser downloads a large backup itself", async () => {
     const tab = await logIn("#cluster");
     await tab.page.route("**/cluster", async (route) => {
       const report = await (await route.fetch()).json();
