@@ -30,6 +30,8 @@ interface Limits {
 
 /** Longest value that a grid gets whole. */
 export const cellBytesMax = 1000;
+/** Longest value that the row panel shows and changes, and that a save compares whole. */
+export const fieldBytesMax = 4_000_000;
 
 export const unknownOutcome =
   "The connection broke, so it is unknown whether this was carried out. Look at the data before you repeat it.";

@@ -1,7 +1,15 @@
 /** Writes in an open transaction. Its requests are numbered, so any member may get them again without doubling them. */
 import { codeHeader } from "../../core/client/protocol/mod.ts";
 import { pause, Refusal, sendOnce, sendWithRetries } from "./connection.ts";
-import { type ApiResponse, type Result, resultsOf, succeeded, unknownOutcome } from "./statements.ts";
+import {
+  type ApiResponse,
+  fieldBytesMax,
+  parametersOf,
+  type Result,
+  resultsOf,
+  succeeded,
+  unknownOutcome,
+} from "./statements.ts";
 
 /** Characters in one request. The smallest nodes take bodies of 2 MiB. */
 const batchLengthMax = 400_000;
@@ -31,18 +39,27 @@ const commit = (path: string): Promise<ApiResponse> =>
 
 type Check = (results: readonly Result[]) => boolean;
 
-async function attempt(statements: readonly string[], isGood: Check, signal?: AbortSignal): Promise<readonly Result[]> {
+interface Work {
+  readonly statements: readonly string[];
+  /** The path that gets the statements, with its parameters. */
+  readonly path: string;
+  readonly isGood: Check;
+  readonly signal?: AbortSignal | undefined;
+}
+
+async function attempt({ statements, path: statementsPath, isGood, signal }: Work): Promise<readonly Result[]> {
   // `signal` must not end this request, since only its answer allows a rollback.
   const { tx } = await sendWithRetries<{ tx: string }>("db/transaction?mode=immediate", { method: "POST" });
   let seq = 1;
-  const next = (path: string): string => `${path}?tx=${encodeURIComponent(tx)}&seq=${seq}`;
+  const next = (path: string): string =>
+    `${path}${path.includes("?") ? "&" : "?"}tx=${encodeURIComponent(tx)}&seq=${seq}`;
   // A transaction that can't be reached ends by itself.
   const rollBack = (): Promise<unknown> =>
     sendOnce(next("db/transaction/rollback"), { method: "POST" }).catch(() => null);
   const results: Result[] = [];
   try {
     for (const body of batchesOf(statements)) {
-      const answer = await sendWithRetries<ApiResponse>(next("db/execute"), { body, signal });
+      const answer = await sendWithRetries<ApiResponse>(next(statementsPath), { body, signal });
       seq++;
       results.push(...succeeded(resultsOf(answer)));
     }
@@ -67,21 +84,25 @@ async function attempt(statements: readonly string[], isGood: Check, signal?: Ab
   return results;
 }
 
-/**
- * Carries out all statements once, or none. Commits only if `isGood` accepts their results. Begins again if a change of the
- * leader has rolled the transaction back.
- */
-export async function transact(
-  statements: readonly string[],
-  isGood: Check = () => true,
-  signal?: AbortSignal,
-): Promise<readonly Result[]> {
+/** Begins again if a change of the leader has rolled the transaction back. */
+async function carryOut(work: Work): Promise<readonly Result[]> {
   for (let attempts = 1; ; attempts++) {
     try {
-      return await attempt(statements, isGood, signal);
+      return await attempt(work);
     } catch (error) {
       if (!(error instanceof Refusal && error.status === 409) || attempts === attemptsMax) throw error;
     }
     await pause(200 * attempts);
   }
 }
+
+/** Carries out all statements once, or none. Commits only if `isGood` accepts their results. */
+export const transact = (
+  statements: readonly string[],
+  isGood: Check = () => true,
+  signal?: AbortSignal,
+): Promise<readonly Result[]> => carryOut({ statements, path: "db/execute", isGood, signal });
+
+/** Like `transact`, but the results have the exact rows of the queries among the statements. */
+export const transactAndRead = (statements: readonly string[], isGood: Check): Promise<readonly Result[]> =>
+  carryOut({ statements, path: `db/request?${parametersOf({ valueBytesMax: fieldBytesMax })}`, isGood });

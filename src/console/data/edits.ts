@@ -1,81 +1,119 @@
-/** Changes of rows that wait for "Save". */
-import { computed, signal } from "@preact/signals";
+/**
+ * Changes of rows that wait for "Save". An edit remembers the row as the user saw it when the edit began, which `save.ts` compares
+ * with the stored row. It names tables and columns, so that it outlives a change of the schema.
+ */
+import { batch, computed, signal } from "@preact/signals";
 import { quoted, type Row, type Value } from "../../core/tabular/writing/mod.ts";
-import { readRows } from "../client/statements.ts";
-import { transact } from "../client/transaction.ts";
-import { counted, lineOf, messageOf } from "../parts/wording.ts";
-import { equals, insertInto, stillIs } from "../sql/quoting.ts";
-import { hasKey, keyOf, selectFrom, type Table, witnessesOf } from "../sql/table.ts";
+import { fieldBytesMax, readRows } from "../client/statements.ts";
+import { lineOf } from "../parts/wording.ts";
+import { equals, insertInto } from "../sql/quoting.ts";
+import { type Difference, isExact, mayBeSame, type StoredRow, storedRowOf, storedRowQuery } from "../sql/stored-row.ts";
+import { keyOf, type Table } from "../sql/table.ts";
 import { expectsNumber, isSame } from "../sql/values.ts";
-import { touch } from "../state/counts.ts";
-import { notify } from "../state/notice.ts";
+import { tableNamed } from "../state/schema.ts";
 
-interface Edit {
+/** Values by the name of their column. */
+type Values = ReadonlyMap<string, Value>;
+
+export interface Edit {
   readonly kind: "update" | "delete" | "insert";
+  /** The table as it was when the edit began. */
   readonly table: Table;
   /** The row's condition, or a name for a new row. */
   readonly key: string;
-  /** The row as the user has seen it. */
-  readonly before: Row;
-  /** New values by the column's place. */
-  readonly values: ReadonlyMap<number, Value>;
+  /** The row as the page showed it. */
+  readonly shown: Values;
+  /** The same row with all that the page left out. */
+  readonly seen: Promise<StoredRow>;
+  /** The new values. A deletion keeps them in case it is taken back. */
+  readonly values: Values;
+  /** What the last save found instead of the row that the user saw. */
+  readonly conflict?: Conflict | undefined;
+  /** Whether the user has chosen to overwrite a conflict. */
+  readonly overwrites?: boolean;
+}
+
+export interface Conflict {
+  /** Null: the row is gone. */
+  readonly now: StoredRow | null;
+  readonly differences: readonly Difference[];
 }
 
 export const edits = signal<ReadonlyMap<string, Edit>>(new Map());
 export const isSaving = signal(false);
 export const saveError = signal<string | null>(null);
-/** Reads rows again after a save, so that their old values don't flash up. */
-export const afterSave = new Set<(mayHaveMoved: boolean) => Promise<void>>();
+/** The new row whose panel is open. It becomes an edit with its first value. */
+export const newRow = signal<{ readonly table: Table; readonly key: string } | null>(null);
 
-/** Edits name columns by their places, so they belong to one version of a table. */
-const idOf = ({ name, definitions }: Table, key: string): string => `${key}\0${name}\0${definitions[0]}`;
+const idOf = ({ name }: Table, key: string): string => `${key}\0${name}`;
 
 export const editOf = (table: Table, key: string | null): Edit | undefined =>
   key === null ? undefined : edits.value.get(idOf(table, key));
 
+/** Returns the new value of the column at a place, or undefined if it has none. */
+export const pendingValue = (edit: Edit | undefined, { columns }: Table, column: number): Value | undefined =>
+  edit?.values.get(columns[column]?.name ?? "");
+
 /** Returns the value that a cell shows: the edited one, or else the stored one. */
-export const shownValue = (edit: Edit | undefined, row: Row, column: number): Value =>
-  (edit?.values.has(column) ? edit.values.get(column) : row[column]) ?? null;
+export function shownValue(edit: Edit | undefined, table: Table, row: Row, column: number): Value {
+  const pending = pendingValue(edit, table, column);
+  return pending === undefined ? (row[column] ?? null) : pending;
+}
+
+/** Returns whether the stored value of a cell has visibly changed since the edit of its row began. */
+export function isOvertaken(edit: Edit | undefined, { columns }: Table, row: Row, column: number): boolean {
+  const shown = edit?.shown.get(columns[column]?.name ?? "");
+  return shown !== undefined && !mayBeSame(shown, row[column] ?? null);
+}
 
 /** Returns the new values of a table's edited rows, with NULL for the other cells. */
 export const editedValues = (table: Table): readonly Row[] =>
   [...edits.peek().values()].flatMap((edit) =>
-    edit.table === table ? [table.columns.map((_, at) => edit.values.get(at) ?? null)] : [],
+    edit.table.name === table.name ? [table.columns.map(({ name }) => edit.values.get(name) ?? null)] : [],
   );
 
-function sqlOf({ kind, table, key, before, values }: Edit): string {
-  const named = [...values].map(([at, value]) => ({ column: table.columns[at], value, old: before[at] ?? null }));
-  const pairs = named.map(({ column, value }) => [column?.name ?? "", value] as const);
-  const where = (): string => {
-    const checks = named.map(({ column, old }) => stillIs(column?.name ?? "", old));
-    return [key, ...checks, ...witnessesOf(table, before, [...values.keys()])].join(" AND ");
-  };
+export const rowNameOf = ({ kind, table, key }: Edit): string =>
+  `${table.name} (${kind === "insert" ? key : lineOf(key, 60)})`;
+
+export function sqlOf({ kind, table, key, values }: Edit): string {
   switch (kind) {
     case "insert":
-      return `INSERT ${insertInto(table.name, pairs)}`;
+      return `INSERT ${insertInto(table.name, [...values])}`;
     case "delete":
-      return `DELETE FROM ${quoted(table.name)} WHERE ${where()}`;
+      return `DELETE FROM ${quoted(table.name)} WHERE ${key}`;
     case "update": {
-      const set = pairs.map(([name, value]) => equals(name, value)).join(", ");
-      return `UPDATE ${quoted(table.name)} SET ${set} WHERE ${where()}`;
+      const set = [...values].map(([name, value]) => equals(name, value)).join(", ");
+      return `UPDATE ${quoted(table.name)} SET ${set} WHERE ${key}`;
     }
   }
 }
 
-export const editStatements = computed(() => [...edits.value.values()].map(sqlOf));
+const keyNamesOf = ({ columns }: Table): string => columns.flatMap(({ name, isKey }) => (isKey ? [name] : [])).join();
+
+/** Returns why an edit doesn't fit today's schema, or null. */
+export function misfitOf({ kind, table, values }: Edit): string | null {
+  const now = tableNamed(table.name);
+  if (now === undefined || now.type === "view") return `The table ${table.name} has been dropped or renamed.`;
+  if (kind !== "insert" && keyNamesOf(now) !== keyNamesOf(table))
+    return `The primary key of ${table.name} has changed.`;
+  const written = kind === "delete" ? [] : [...values.keys()];
+  const gone = written.find((name) => !now.columns.some((column) => column.name === name));
+  return gone === undefined ? null : `The column ${gone} of ${table.name} has been dropped or renamed.`;
+}
 
 /** A warning for each edit that puts text into a cell for numbers, which SQLite would store without complaint. */
 export const textWarnings = computed(() =>
-  [...edits.value.values()].flatMap(({ table, before, values }) =>
-    [...values].flatMap(([at, value]) => {
-      const { name = "", type = "" } = table.columns[at] ?? {};
-      const isStray = typeof value === "string" && expectsNumber(type, before[at] ?? null);
+  [...edits.value.values()].flatMap(({ kind, table, shown, values }) =>
+    [...(kind === "delete" ? [] : values)].flatMap(([name, value]) => {
+      const type = tableNamed(table.name)?.columns.find((column) => column.name === name)?.type ?? "";
+      const isStray = typeof value === "string" && expectsNumber(type, shown.get(name) ?? null);
       return isStray ? [`${name} holds numbers, but “${lineOf(value, 40)}” would be stored as text.`] : [];
     }),
   ),
 );
 
-function put(edit: Edit, isKept = edit.kind !== "update" || edit.values.size > 0): void {
+/** Stores an edit, or with `isKept` false, removes it. */
+export function put(edit: Edit, isKept = edit.kind === "delete" || edit.values.size > 0): void {
   const all = new Map(edits.peek());
   if (isKept) all.set(idOf(edit.table, edit.key), edit);
   else all.delete(idOf(edit.table, edit.key));
@@ -83,97 +121,82 @@ function put(edit: Edit, isKept = edit.kind !== "update" || edit.values.size > 0
   saveError.value = null;
 }
 
-/** Gives a cell a new value. With undefined, or with the stored value, the cell is no longer edited. */
-export function setValue(table: Table, key: string, row: Row, column: number, value: Value | undefined): void {
-  const old = editOf(table, key);
-  if (old?.kind === "delete" || table.columns[column]?.isGenerated) return;
-  const before = row.map((stored, at) => (old?.values.has(at) ? (old.before[at] ?? null) : stored));
-  const values = new Map(old?.values);
-  if (value === undefined || (old?.kind !== "insert" && !isSaving.peek() && isSame(value, before[column])))
-    values.delete(column);
-  else values.set(column, value);
-  put({ kind: old?.kind ?? "update", table, key, before, values });
+/** Removes an edit, and closes its panel if it is a new row. */
+export function drop(edit: Edit): void {
+  put(edit, false);
+  if (newRow.peek()?.key === edit.key) newRow.value = null;
+}
+
+/** Reads what the page has left out of shown values. If that fails, they count as changed, so that a save shows them. */
+async function completed(table: Table, key: string, shown: Values): Promise<StoredRow> {
+  const rows = shown.values().every(isExact)
+    ? []
+    : await readRows(storedRowQuery(table, key), { valueBytesMax: fieldBytesMax }).catch(() => []);
+  const stored = storedRowOf(table, rows);
+  return new Map(
+    [...shown].map(([name, value]) => {
+      const whole = stored?.get(name);
+      return [name, whole !== undefined && mayBeSame(value, whole.value) ? whole : { value, bytes: null }];
+    }),
+  );
+}
+
+/** Returns an edit without changes. `row` is null for a new row. */
+function begin(table: Table, key: string, row: Row | null): Edit {
+  const shown = new Map(row === null ? [] : table.columns.map(({ name }, at) => [name, row[at] ?? null]));
+  const kind = row === null ? "insert" : "update";
+  return { kind, table, key, shown, seen: completed(table, key, shown), values: new Map() };
+}
+
+/** Returns an edit in which the user has seen newer values of some columns. */
+export function withSeen(edit: Edit, table: Table, newer: Values): Edit {
+  const both = Promise.all([edit.seen, completed(table, edit.key, newer)]);
+  const seen = both.then(([old, fresh]) => new Map([...old, ...fresh]));
+  return { ...edit, shown: new Map([...edit.shown, ...newer]), seen };
+}
+
+/**
+ * Gives a cell a new value. With undefined, or with the stored value, the cell is no longer edited. `row` is the row as the user
+ * sees it, or null for a new row.
+ */
+export function setValue(table: Table, key: string, row: Row | null, column: number, value: Value | undefined): void {
+  const { name = "", isGenerated = true } = table.columns[column] ?? {};
+  let edit = editOf(table, key) ?? begin(table, key, row);
+  if (edit.kind === "delete" || isGenerated) return;
+  const visible = row?.[column];
+  if (visible !== undefined && !edit.values.has(name) && !isSame(visible, edit.shown.get(name)))
+    edit = withSeen(edit, table, new Map([[name, visible]]));
+  const values = new Map(edit.values);
+  if (value === undefined || (!isSaving.peek() && isSame(value, edit.shown.get(name)))) values.delete(name);
+  else values.set(name, value);
+  put({ ...edit, values, conflict: undefined, overwrites: false });
 }
 
 export function deleteRow(table: Table, row: Row): void {
   const key = keyOf(table, row);
-  if (key !== null) put({ kind: "delete", table, key, before: row, values: new Map() });
+  if (key === null) return;
+  const edit = editOf(table, key) ?? begin(table, key, row);
+  put({ ...edit, kind: "delete", conflict: undefined, overwrites: false });
 }
 
 let addedRows = 0;
 
-/** Begins a new row, and returns its key among the edits. */
-export function addRow(table: Table): string {
-  const key = `new ${++addedRows}`;
-  put({ kind: "insert", table, key, before: [], values: new Map() });
-  return key;
-}
+/** Returns a key for a new row. */
+export const newKey = (): string => `new row ${++addedRows}`;
 
-export const dropEdit = (edit: Edit): void => put(edit, false);
+/** Adds a row in which each column has its default. */
+export const addDefaultRow = (table: Table, key: string): void => put(begin(table, key, null), true);
+
+/** Takes back one edit. A row that was marked for deletion keeps the values that were typed into it before. */
+export function takeBack(edit: Edit): void {
+  if (edit.kind === "delete") put({ ...edit, kind: "update", conflict: undefined, overwrites: false });
+  else drop(edit);
+}
 
 export function discard(): void {
-  edits.value = new Map();
-  saveError.value = null;
-}
-
-/** Bases an edit on the row as it is now. Returns what others have done to the row. */
-async function rebase(edit: Edit): Promise<string> {
-  const { table, key, before, values } = edit;
-  const [row] = await readRows(`${selectFrom(table)} WHERE ${key}`, { valueBytesMax: 100_000 });
-  const name = `${table.name} (${lineOf(key, 60)})`;
-  if (row === undefined) {
-    dropEdit(edit);
-    return `Somebody has deleted the row of ${name}, so its edit is dropped.`;
-  }
-  put({ ...edit, before: row });
-  const other = hasKey(table) ? -1 : before.findIndex((old, at) => !values.has(at) && !isSame(old, row[at]));
-  if (other >= 0) {
-    const value = `${table.columns[other]?.name} ${lineOf(row[other] ?? null, 60)}`;
-    return `The row of ${name} now has ${value}, so it may be another row. Look at it before you save again.`;
-  }
-  const others = [...values.keys()].filter((at) => !isSame(before[at], row[at]));
-  if (others.length === 0) return `The row of ${name} did not take the change. A trigger may have ignored it.`;
-  const now = others.map((at) => `${table.columns[at]?.name} to ${lineOf(row[at] ?? null, 60)}`).join(", ");
-  return `Somebody has changed ${now} in ${name}. Save again to overwrite that.`;
-}
-
-/** Forgets an edit that is saved. What the user has changed meanwhile now builds on it. */
-function settle(saved: Edit): void {
-  const now = editOf(saved.table, saved.key);
-  if (now === undefined) return;
-  if (now.kind === "delete" && saved.kind !== "delete") return;
-  const values = new Map([...now.values].filter(([at, value]) => !isSame(saved.values.get(at), value)));
-  const before = now.before.map((_, at) => shownValue(saved, now.before, at));
-  put({ ...now, before, values }, now.kind === "update" && values.size > 0);
-}
-
-/** Returns whether the statement of an edit compares old values. */
-const isChecked = ({ kind, table }: Edit): boolean => kind === "update" || (kind === "delete" && !hasKey(table));
-
-let isAskedAgain = false;
-
-/** Sends all edits in one transaction. Nothing is saved if somebody else has changed one of the cells. */
-export async function save(): Promise<void> {
-  const sent = [...edits.peek().values()];
-  isAskedAgain = isSaving.peek();
-  if (sent.length === 0 || isSaving.peek()) return;
-  isSaving.value = true;
-  try {
-    let missed: readonly Edit[] = [];
-    await transact(sent.map(sqlOf), (results) => {
-      missed = sent.filter((edit, at) => isChecked(edit) && !results[at]?.rows_affected);
-      return missed.length === 0;
-    });
-    if (missed.length > 0)
-      throw new Error(`Nothing was saved. ${(await Promise.all(missed.map(rebase))).slice(0, 3).join(" ")}`);
-    await Promise.allSettled([...afterSave].map((reload) => reload(sent.some(({ kind }) => kind !== "update"))));
-    for (const edit of sent) settle(edit);
-    touch(sent.map(({ table }) => table.name));
-    notify(`${sent.every(({ kind }) => kind === "delete") ? "Deleted" : "Saved"} ${counted(sent.length, "row")}`);
-  } catch (error) {
-    saveError.value = messageOf(error);
-    isAskedAgain = false;
-  }
-  isSaving.value = false;
-  if (isAskedAgain) await save();
+  batch(() => {
+    edits.value = new Map();
+    saveError.value = null;
+    newRow.value = null;
+  });
 }

@@ -2,17 +2,15 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useId, useRef } from "preact/hooks";
 import { type BlobValue, bytesOf, cutBytes, isBlob, textOf, type Value } from "../../core/tabular/writing/mod.ts";
+import { fieldBytesMax } from "../client/statements.ts";
 import { download } from "../files/download.ts";
 import { Button, FileButton } from "../parts/controls.tsx";
 import { formatOf, lineOf, sizeText } from "../parts/wording.ts";
 import type { Column } from "../sql/table.ts";
-import { blobOf, isSame, typedValue } from "../sql/values.ts";
+import { blobOf, expectsNumber, isSame, typedValue, withLineEnds } from "../sql/values.ts";
 import { complain } from "../state/notice.ts";
 import { labelText, rowsLink } from "./reference-value.tsx";
 import { ValueInput } from "./value-input.tsx";
-
-/** Longest value that the panel shows and changes. */
-export const fieldBytesMax = 4_000_000;
 
 interface Props {
   readonly column: Column;
@@ -71,14 +69,16 @@ export function Field(props: Props): VNode {
   const stored = value ?? null;
   const text = typed.value !== null && isSame(typed.value.value, value) ? typed.value.text : textOf(stored);
   // A field keeps its kind while somebody types in it.
-  const isLong = useRef(false);
-  if (typed.value === null) isLong.current = text.length > 40 || /[\r\n]/.test(text);
+  const takesLines = useRef(false);
+  if (typed.value === null)
+    takesLines.current = /[\r\n]/.test(text) || (column.reference === null && !expectsNumber(column.type, stored));
   const isCut = cutBytes(stored) !== null;
 
   function onText(entered: string): void {
     typed.value = {
       text: entered,
-      value: isNew && entered === "" ? undefined : typedValue(entered, column.type, stored),
+      value:
+        isNew && entered === "" ? undefined : typedValue(withLineEnds(entered, textOf(stored)), column.type, stored),
     };
     set?.(typed.value.value);
   }
@@ -100,6 +100,11 @@ export function Field(props: Props): VNode {
     <div class="field">
       <header>
         <label for={id}>{column.name}</label>
+        {set !== null && isPending && (
+          <Button kind="link" class="on-hover" label={`Take back: ${column.name}`} onClick={() => set(undefined)}>
+            Take back
+          </Button>
+        )}
         {set !== null && stored !== null && !column.isRequired && !column.isKey && (
           <Button kind="link" class="on-hover" label={`Set NULL: ${column.name}`} onClick={() => set(null)}>
             Set NULL
@@ -117,10 +122,10 @@ export function Field(props: Props): VNode {
       </header>
       {isBlob(stored) || (stored === null && /BLOB/i.test(column.type)) ? (
         <BlobField {...props} />
-      ) : isLong.current ? (
+      ) : takesLines.current ? (
         <textarea
           {...attributes}
-          rows={5}
+          rows={text.length > 40 ? 5 : Math.min(5, text.split("\n").length)}
           value={text}
           spellcheck={false}
           onInput={({ currentTarget }) => onText(currentTarget.value)}

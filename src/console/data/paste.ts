@@ -4,7 +4,7 @@ import type { Pasted } from "../grid/clipboard.ts";
 import type { Cursor } from "../grid/cursor.ts";
 import { counted } from "../parts/wording.ts";
 import { typedValue } from "../sql/values.ts";
-import { addRow, editedValues, setValue } from "./edits.ts";
+import { editedValues, newKey, setValue } from "./edits.ts";
 import { loadLabels } from "./labels.ts";
 import type { RowWindow } from "./row-window.ts";
 
@@ -27,10 +27,11 @@ export async function paste(window: RowWindow, cursor: Cursor, { rows, isExact }
   if (cells.some((value) => cutBytes(value) !== null)) throw refusal("only the start of a long value was copied");
   batch(() => {
     for (const [step, values] of block.entries()) {
-      const [key, row] = [window.keyAt(top + step) ?? addRow(table), window.rows.peek().get(top + step) ?? []];
+      const key = window.keyAt(top + step) ?? newKey();
+      const row = window.rows.peek().get(top + step) ?? null;
       for (const [offset, cell] of values.entries()) {
         const at = left + offset;
-        const value = isExact ? cell : typedValue(String(cell), table.columns[at]?.type ?? "", row[at] ?? null);
+        const value = isExact ? cell : typedValue(String(cell), table.columns[at]?.type ?? "", row?.[at] ?? null);
         setValue(table, key, row, at, isNew(step) && !isExact && cell === "" ? undefined : value);
       }
     }

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { cutBytes, quoted, type Row, type Value } from "../../core/tabular/writing/mod.ts";
 import { ChangeValues } from "../changes/change-values.tsx";
-import { type Result, read, readRows } from "../client/statements.ts";
+import { fieldBytesMax, type Result, read, readRows } from "../client/statements.ts";
 import { Button } from "../parts/controls.tsx";
 import { Panel } from "../parts/panel.tsx";
 import { clockText, grouped, lineOf } from "../parts/wording.ts";
@@ -11,12 +11,14 @@ import { keyAfter } from "../sql/changes.ts";
 import { equals } from "../sql/quoting.ts";
 import { labelColumn, selectFrom, type Table } from "../sql/table.ts";
 import { commits } from "../state/commits.ts";
+import { touched } from "../state/counts.ts";
 import { complain } from "../state/notice.ts";
 import { tables } from "../state/schema.ts";
-import { deleteRow, dropEdit, editOf, setValue, shownValue } from "./edits.ts";
-import { Field, fieldBytesMax } from "./field.tsx";
+import { addDefaultRow, deleteRow, editOf, isSaving, pendingValue, setValue, shownValue, takeBack } from "./edits.ts";
+import { Field } from "./field.tsx";
 import { loadLabels } from "./labels.ts";
 import { rowsLink } from "./reference-value.tsx";
+import { afterSave } from "./save.ts";
 import { isEditable } from "./table-grid.tsx";
 
 // The parts of the row panel that lead beyond the row's values.
@@ -94,23 +96,35 @@ interface Props {
   readonly row: Row | null;
   /** Query for the row, if it has no key. */
   readonly sql?: string;
+  /** Whether the row is no longer among those of the grid. */
+  readonly isOutside?: boolean;
   readonly close: () => void;
 }
 
-/** Returns the row with its long values whole, once they are loaded. */
-function useWholeRow({ table, rowKey, row, sql }: Props): Row {
-  const loaded = useSignal<{ readonly of: string; readonly row: Row } | null>(null);
-  const version = row?.some((value) => cutBytes(value) !== null) ? JSON.stringify(row) : null;
+/** Returns the row with its long values whole, once they are loaded. Reads it again whenever it may have changed. */
+function useWholeRow({ table, rowKey, row, sql = "", isOutside = false }: Props): Row {
+  const loaded = useSignal<{ readonly query: string; readonly table: Table; readonly row: Row } | null>(null);
+  const isNeeded = isOutside || (row?.some((value) => cutBytes(value) !== null) ?? false);
+  const query = rowKey === null ? sql : `${selectFrom(table)} WHERE ${rowKey}`;
   useEffect(() => {
-    if (version === null) return undefined;
+    if (!isNeeded) {
+      loaded.value = null;
+      return undefined;
+    }
     const controller = new AbortController();
-    const query = rowKey === null ? (sql ?? "") : `${selectFrom(table)} WHERE ${rowKey}`;
-    readRows(query, { valueBytesMax: fieldBytesMax, signal: controller.signal }).then(([whole]) => {
-      if (whole !== undefined) loaded.value = { of: version, row: whole };
-    }, complain);
-    return () => controller.abort();
-  }, [version]);
-  return loaded.value !== null && loaded.value.of === version ? loaded.value.row : (row ?? []);
+    async function load(): Promise<void> {
+      const [whole] = await readRows(query, { valueBytesMax: fieldBytesMax, signal: controller.signal });
+      if (whole !== undefined) loaded.value = { query, table, row: whole };
+    }
+    load().catch(complain);
+    afterSave.add(load);
+    return () => {
+      afterSave.delete(load);
+      controller.abort();
+    };
+    // A change beyond the start of a long value doesn't show in `row`.
+  }, [table, query, isNeeded, JSON.stringify(row), touched.value.get(table.name)]);
+  return isNeeded && loaded.value?.query === query && loaded.value.table === table ? loaded.value.row : (row ?? []);
 }
 
 /** One row as a form. */
@@ -119,31 +133,28 @@ export function RowPanel(props: Props): VNode {
   const isNew = props.row === null;
   const row = useWholeRow(props);
   const edit = editOf(table, rowKey);
-  const key = isEditable(table) && edit?.kind !== "delete" ? rowKey : null;
+  // A new row has no key yet by which a later edit could find it.
+  const isLocked = edit?.kind === "delete" || (edit?.kind === "insert" && isSaving.value);
+  const key = isEditable(table) && !isLocked ? rowKey : null;
   const label = row[table.columns.findIndex(({ name }) => name === labelColumn(table)?.name)] ?? null;
 
   function set(column: number, value: Value | undefined): void {
-    if (key !== null) setValue(table, key, row, column, value);
+    if (key !== null) setValue(table, key, isNew ? null : row, column, value);
     void loadLabels(table, [table.columns.map((_, at) => (at === column ? (value ?? null) : null))]);
-  }
-
-  function leave(): void {
-    if (edit?.kind === "insert" && edit.values.size === 0) dropEdit(edit);
-    close();
   }
 
   return (
     <Panel
       title={isNew ? "New row" : lineOf(label ?? `${table.name} ${rowKey?.replace(/^\w+ = (\d+)$/, "$1") ?? ""}`, 80)}
-      first={isNew ? "input:not([placeholder=automatic])" : "h2"}
-      close={leave}
+      first={isNew ? ":is(input, textarea):not([placeholder=automatic])" : "h2"}
+      close={close}
     >
       {table.columns.map((column, at) => (
         <Field
-          key={`${at} ${rowKey}`}
+          key={`${column.name} ${rowKey}`}
           {...{ column, isNew }}
-          value={isNew ? edit?.values.get(at) : shownValue(edit, row, at)}
-          isPending={edit?.values.has(at) ?? false}
+          value={isNew ? pendingValue(edit, table, at) : shownValue(edit, table, row, at)}
+          isPending={edit?.values.has(column.name) ?? false}
           set={key === null || column.isGenerated ? null : (value) => set(at, value)}
         />
       ))}
@@ -152,6 +163,16 @@ export function RowPanel(props: Props): VNode {
       {!isNew && key !== null && (
         <Button class="last bad" onClick={() => deleteRow(table, row)}>
           Delete this row…
+        </Button>
+      )}
+      {edit?.kind === "delete" && (
+        <Button class="last" isBusy={isSaving.value} onClick={() => takeBack(edit)}>
+          Keep this row
+        </Button>
+      )}
+      {isNew && key !== null && edit === undefined && (
+        <Button class="last" onClick={() => addDefaultRow(table, key)}>
+          Use the default values
         </Button>
       )}
     </Panel>

@@ -93,7 +93,7 @@ export class RowWindow {
     const { values, time = 0 } = await readOne(this.queries.count, limits).catch((): Result => ({}));
     const rows = values?.[0]?.[0];
     if (typeof rows !== "number") return;
-    this.total.value = { rows, is: "exact" };
+    this.#showCount(rows);
     this.#isCountQuick = time * 1000 < countTimeoutMs;
     this.#watchSoon();
   }
@@ -125,7 +125,7 @@ export class RowWindow {
     this.#watch();
   }
 
-  /** Keeps rows from moving, for example under an open editor. */
+  /** Keeps rows from moving, for example under an open editor. Their values still change. */
   hold(isHeld: boolean): void {
     const held = this.#held;
     this.#held = isHeld ? (held ?? new Map()) : null;
@@ -149,6 +149,11 @@ export class RowWindow {
     return Array.from({ length: Math.max(0, to - from) }, (_, step) => rows.get(from + step)).filter(
       (row) => row !== undefined,
     );
+  }
+
+  #showCount(rows: number): void {
+    if (this.#held === null) this.total.value = { rows, is: "exact" };
+    else this.#held.set("count", () => this.#showCount(rows));
   }
 
   #fail(error: unknown): void {
@@ -220,17 +225,14 @@ export class RowWindow {
     for (const stop of this.#watches) stop();
     const showRows = (rows: readonly Row[]): void =>
       void (byKeys === null ? this.#update(from, to, rows) : this.#refresh(rows));
-    const showCount = ([row]: readonly Row[]): void => {
-      this.total.value = { rows: Number(row?.[0]), is: "exact" };
-    };
-    const live = (name: string, query: string, show: (rows: readonly Row[]) => void): (() => void) =>
+    const showCount = ([row]: readonly Row[]): void => this.#showCount(Number(row?.[0]));
+    const live = (query: string, show: (rows: readonly Row[]) => void): (() => void) =>
       watch(asOwnSql(query), ({ values = [], error }: Result) => {
         if (error !== undefined) this.fault.value = `These rows are not live: ${error}`;
-        else if (this.#held === null) show(values);
-        else this.#held.set(name, () => show(values));
+        else show(values);
       });
     this.#watches = isOn
-      ? [live("rows", sql, showRows), ...(this.#isCountQuick ? [live("count", this.queries.count, showCount)] : [])]
+      ? [live(sql, showRows), ...(this.#isCountQuick ? [live(this.queries.count, showCount)] : [])]
       : [];
   }
 
@@ -243,7 +245,12 @@ export class RowWindow {
     const update = ++this.#updates;
     await loadLabels(this.table, rows);
     if (update !== this.#updates) return;
-    if (this.#held !== null) return void this.#held.set("rows", () => void this.#update(from, to, rows));
+    if (this.#held !== null) {
+      this.#held.set("rows", () => void this.#update(from, to, rows));
+      // Rows without keys can't be matched with their newer versions.
+      if (rows.every((row) => keyOf(this.table, row) !== null)) this.#refresh(rows);
+      return;
+    }
     const old = this.rows.peek();
     const places = rows.map((row, step) => [from + step, row] as const);
     const hasMoved = places.some(([place, row]) => old.has(place) && this.keyAt(place) !== keyOf(this.table, row));

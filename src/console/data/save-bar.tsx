@@ -2,7 +2,9 @@ import type { VNode } from "preact";
 import { Button, Shortcut } from "../parts/controls.tsx";
 import { Proposal } from "../parts/proposal.tsx";
 import { counted } from "../parts/wording.ts";
-import { discard, editStatements, edits, isSaving, save, saveError, textWarnings } from "./edits.ts";
+import { EditList } from "./edit-list.tsx";
+import { discard, edits, isSaving, saveError, textWarnings } from "./edits.ts";
+import { overwrite, save } from "./save.ts";
 
 /** The SQL of all edits, with the buttons that send or drop it. */
 export function SaveBar(): VNode | null {
@@ -19,8 +21,25 @@ export function SaveBar(): VNode | null {
   const added = all.filter(({ kind }) => kind === "insert").length;
   const addedNote = added > 0 && all.length > 1 && `Saving adds ${counted(added, "new row")}.`;
   const question = [textNote, addedNote].filter(Boolean).join(" ") || undefined;
+  const conflicts = all.flatMap(({ conflict }) => conflict ?? []);
+  const gone = conflicts.filter(({ now }) => now === null).length;
+  const overwriting =
+    gone === conflicts.length
+      ? `Skip ${counted(gone, "deleted row")}`
+      : `Overwrite ${counted(conflicts.length - gone, "row")}${gone === 0 ? "" : `, and skip ${gone}`}`;
   return (
-    <Proposal label="Edits" question={question} statements={editStatements.value} fault={saveError.value}>
+    <Proposal
+      label="Edits"
+      question={question}
+      statements={[]}
+      details={<EditList all={all} />}
+      fault={saveError.value}
+    >
+      {conflicts.length > 0 && (
+        <Button class="bad" isBusy={isSaving.value} onClick={overwrite}>
+          {overwriting}
+        </Button>
+      )}
       <Button isBusy={isSaving.value} onClick={discard}>
         Discard
       </Button>

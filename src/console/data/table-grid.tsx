@@ -14,7 +14,17 @@ import { keyOf, type Table } from "../sql/table.ts";
 import { typedValue } from "../sql/values.ts";
 import { go } from "../state/address.ts";
 import { complain } from "../state/notice.ts";
-import { editedValues, editOf, edits, setValue, shownValue } from "./edits.ts";
+import {
+  type Edit,
+  editedValues,
+  editOf,
+  edits,
+  isOvertaken,
+  isSaving,
+  pendingValue,
+  setValue,
+  shownValue,
+} from "./edits.ts";
 import { loadLabels } from "./labels.ts";
 import { paste } from "./paste.ts";
 import { labelText, ReferenceValue, rowsLink } from "./reference-value.tsx";
@@ -32,7 +42,10 @@ interface Props {
 
 interface Draft {
   readonly place: Place;
+  /** The table as it was when the editor opened. `place` and `row` follow its columns. */
+  readonly table: Table;
   readonly key: string;
+  /** The row with the value that the cell showed when the editor opened. */
   readonly row: Row;
   readonly text: string;
   readonly isChanged: boolean;
@@ -61,12 +74,23 @@ const columnsOf = (table: Table, rows: readonly Row[]): readonly GridColumn[] =>
 
 /**
  * Edits one cell at a time. A value is a draft while the editor is open, then a pending edit (`edits.ts`), and is stored only on "Save".
- * The window holds its rows still while there is a draft, so that the draft's `place` keeps pointing at its `row`.
+ * The window holds its rows still while the row at the cursor has a draft or new values, so that no key goes to another row.
  */
 function useCellEditor({ window, cursor, box, openRow }: Props, columnCount: number): CellEditor {
   const { table } = window;
   const draft = useSignal<Draft | null>(null);
   const releaseTimer = useRef<number | undefined>(undefined);
+  const isJustClicked = useSignal(false);
+  const isRowEdited = editOf(table, window.keyAt(cursor.place.value?.row ?? -1))?.kind === "update";
+  const isHeld = draft.value !== null || isRowEdited || isJustClicked.value;
+
+  useLayoutEffect(() => window.hold(isHeld), [window, isHeld]);
+
+  useLayoutEffect(() => {
+    const controller = new AbortController();
+    addEventListener("beforeunload", (event) => draft.peek()?.isChanged && event.preventDefault(), controller);
+    return () => controller.abort();
+  }, []);
 
   useLayoutEffect(() => {
     const input = box.current?.querySelector("input");
@@ -76,34 +100,42 @@ function useCellEditor({ window, cursor, box, openRow }: Props, columnCount: num
 
   /** Keeps rows from moving away between the two clicks of a double click. */
   function holdBriefly(): void {
-    window.hold(true);
+    isJustClicked.value = true;
     clearTimeout(releaseTimer.current);
-    releaseTimer.current = setTimeout(() => window.hold(draft.peek() !== null), doubleClickMs);
+    releaseTimer.current = setTimeout(() => {
+      isJustClicked.value = false;
+    }, doubleClickMs);
   }
 
   function openEditor(place: Place, typed: string | null): void {
     const [row, rowKey] = [window.rows.peek().get(place.row), window.keyAt(place.row)];
     if (row === undefined) return;
-    const value = shownValue(editOf(table, rowKey), row, place.column);
+    const edit = editOf(table, rowKey);
+    const value = shownValue(edit, table, row, place.column);
     const isReadOnly = rowKey === null || !isEditable(table) || table.columns[place.column]?.isGenerated;
-    if (isReadOnly || needsPanel(value)) openRow();
+    if (isReadOnly || edit?.kind === "delete" || needsPanel(value)) openRow();
     else {
-      window.hold(true);
       cursor.moveTo(place);
-      draft.value = { place, key: rowKey, row, text: typed ?? textOf(value), isChanged: typed !== null };
+      const text = typed ?? textOf(value);
+      draft.value = { place, table, key: rowKey, row: row.with(place.column, value), text, isChanged: typed !== null };
     }
+  }
+
+  /** Turns a draft into a pending edit. The user has seen the row's other cells change meanwhile, but not the one under the editor. */
+  function keep({ place, table: edited, key, row, text }: Draft): void {
+    const old = row[place.column] ?? null;
+    const current = edited === table && window.keyAt(place.row) === key ? window.rows.peek().get(place.row) : undefined;
+    const value = typedValue(text, edited.columns[place.column]?.type ?? "", old);
+    setValue(edited, key, current?.with(place.column, old) ?? row, place.column, value);
+    void loadLabels(edited, [row.map((_, at) => (at === place.column ? value : null))]);
   }
 
   function closeEditor(isKept: boolean, cursorStep?: Place): void {
     const closing = draft.peek();
     if (closing === null) return;
-    const { place, key: rowKey, row, text, isChanged } = closing;
+    const { place } = closing;
     draft.value = null;
-    if (isKept && isChanged) {
-      const value = typedValue(text, table.columns[place.column]?.type ?? "", row[place.column] ?? null);
-      setValue(table, rowKey, row, place.column, value);
-      void loadLabels(table, [row.map((_, at) => (at === place.column ? value : null))]);
-    }
+    if (isKept && closing.isChanged) keep(closing);
     if (cursorStep !== undefined) {
       box.current?.focus({ preventScroll: true });
       const within = (index: number, count: number): number => Math.max(0, Math.min(count - 1, index));
@@ -111,7 +143,6 @@ function useCellEditor({ window, cursor, box, openRow }: Props, columnCount: num
       cursor.moveTo({ row: within(place.row + cursorStep.row, window.height), column });
       cursor.steps.value++;
     }
-    window.hold(false);
   }
 
   function onEditorKey(event: KeyboardEvent): void {
@@ -129,7 +160,7 @@ function useCellEditor({ window, cursor, box, openRow }: Props, columnCount: num
   function editorAt(rowIndex: number, columnIndex: number): VNode | null {
     const open = draft.value;
     if (open?.place.row !== rowIndex || open.place.column !== columnIndex) return null;
-    const column = table.columns[columnIndex];
+    const column = open.table.columns[columnIndex];
     return (
       <ValueInput
         text={open.text}
@@ -147,6 +178,13 @@ function useCellEditor({ window, cursor, box, openRow }: Props, columnCount: num
   }
 
   return [openEditor, editorAt, holdBriefly];
+}
+
+/** Returns the classes of a cell in an edited row, or "". */
+function editClassOf(edit: Edit | undefined, table: Table, row: Row, column: number): string {
+  const own = edit?.kind === "delete" ? "deleted" : pendingValue(edit, table, column) === undefined ? "" : "pending";
+  // The page's own save changes the stored values, too.
+  return !isSaving.value && isOvertaken(edit, table, row, column) ? `${own} overtaken` : own;
 }
 
 /** The rows of a table, with cells that can be edited. */
@@ -187,11 +225,11 @@ export function TableGrid(props: Props): VNode {
     if (!rowKeys.has(row)) rowKeys.set(row, keyOf(table, row));
     const rowKey = rowKeys.get(row) ?? null;
     const edit = editOf(table, rowKey);
-    const value = shownValue(edit, row, column);
+    const value = shownValue(edit, table, row, column);
     const [reference, decimals] = [table.columns[column]?.reference, columns[column]?.decimals ?? 0];
     const content = reference ? <ReferenceValue {...{ reference, value }} /> : <CellValue {...{ value, decimals }} />;
-    const editClass = edit?.kind === "delete" ? "deleted" : edit?.values.has(column) ? "pending" : null;
-    return { content, class: editClass ?? window.marks.classOf(rowKey ?? String(rowIndex), column) };
+    const look = editClassOf(edit, table, row, column);
+    return { content, class: look || window.marks.classOf(rowKey ?? String(rowIndex), column) };
   }
 
   return (

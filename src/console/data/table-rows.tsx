@@ -4,7 +4,8 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Row } from "../../core/tabular/writing/mod.ts";
 import type { Cursor } from "../grid/cursor.ts";
 import type { Sorting } from "../grid/head.tsx";
-import { editOf } from "./edits.ts";
+import type { Table } from "../sql/table.ts";
+import { newRow } from "./edits.ts";
 import { RowPanel } from "./later-panels.tsx";
 import type { RowWindow } from "./row-window.ts";
 import { TableGrid } from "./table-grid.tsx";
@@ -15,9 +16,18 @@ interface Props {
   readonly box: RefObject<HTMLDivElement | null>;
   readonly sorting: Sorting;
   readonly isFiltered: boolean;
-  /** Name of the new row that the panel shows, among the edits. */
-  readonly newKey: string | null;
-  readonly closeNew: () => void;
+}
+
+/** The row that the panel shows. */
+interface Shown {
+  readonly table: Table;
+  readonly row: Row;
+  readonly rowKey: string | null;
+  readonly sql: string;
+}
+
+function closeNew(): void {
+  newRow.value = null;
 }
 
 /** Keeps the cursor on its row when rows come and go above it. */
@@ -46,33 +56,43 @@ function useCursorOnRow(window: RowWindow, cursor: Cursor): void {
 }
 
 /** The grid of a table, and beside it the panel for the row at the cursor or for a new row. */
-export function TableRows({ window, cursor, box, sorting, isFiltered, newKey, closeNew }: Props): VNode {
+export function TableRows({ window, cursor, box, sorting, isFiltered }: Props): VNode {
   const { table } = window;
   const isOpen = useSignal(false);
   useCursorOnRow(window, cursor);
+  useLayoutEffect(() => () => void (newRow.peek()?.table.name === table.name && closeNew()), [table.name]);
   const place = cursor.place.value?.row ?? -1;
   const row = window.rows.value.get(place);
-  // The panel keeps its row when that scrolls out of the loaded ones.
-  const last = useRef<{ readonly row: Row; readonly rowKey: string | null; readonly sql: string } | null>(null);
-  if (row !== undefined)
-    last.current = { row, rowKey: window.keyAt(place), sql: window.queries.page(place, place + 1) };
-  else if (place >= window.height) last.current = null;
+  // The panel keeps its row when that scrolls out of the loaded ones, and while somebody types in it.
+  const last = useRef<Shown | null>(null);
+  const isTypedIn = useSignal(false);
+  const isOutside = isOpen.value && isTypedIn.value && window.keyAt(place) !== last.current?.rowKey;
+  if (!isOutside && row !== undefined)
+    last.current = { table, row, rowKey: window.keyAt(place), sql: window.queries.page(place, place + 1) };
+  else if (!isOutside && place >= window.height) last.current = null;
 
   function setOpen(value: boolean): void {
     isOpen.value = value;
+    isTypedIn.value = false;
     closeNew();
   }
 
-  const isNew = editOf(table, newKey) !== undefined;
+  const newKey = newRow.value?.table.name === table.name ? newRow.value.key : null;
+  const isNew = newKey !== null;
   return (
-    <div class="split">
+    <div
+      class="split"
+      onFocusIn={({ target }) => {
+        isTypedIn.value = target instanceof Element && target.closest(".field") !== null;
+      }}
+    >
       <TableGrid {...{ window, cursor, box, sorting }} openRow={() => setOpen(true)} />
       {window.height === 0 && (
         <p class="no-rows">{isFiltered ? "No row fits this filter." : "This table has no rows yet."}</p>
       )}
       {isNew && <RowPanel key={newKey} table={table} rowKey={newKey} row={null} close={closeNew} />}
       {!isNew && isOpen.value && last.current && (
-        <RowPanel table={table} {...last.current} close={() => setOpen(false)} />
+        <RowPanel {...last.current} isOutside={isOutside} close={() => setOpen(false)} />
       )}
     </div>
   );

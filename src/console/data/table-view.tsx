@@ -10,10 +10,11 @@ import type { Table } from "../sql/table.ts";
 import { address, go, type Parameters, queryLink, tableLink } from "../state/address.ts";
 import { counts } from "../state/counts.ts";
 import { complain } from "../state/notice.ts";
-import { addRow, afterSave, deleteRow } from "./edits.ts";
+import { deleteRow, newKey, newRow } from "./edits.ts";
 import { Structure } from "./later-panels.tsx";
 import { useWindow } from "./open-window.ts";
 import type { RowWindow } from "./row-window.ts";
+import { afterSave } from "./save.ts";
 import { isEditable } from "./table-grid.tsx";
 import { TableRows } from "./table-rows.tsx";
 
@@ -51,7 +52,6 @@ export function TableView({ table }: { readonly table: Table }): VNode {
   const cursor = useMemo(() => new Cursor(), []);
   const box = useRef<HTMLDivElement>(null);
   const isLive = useSignal(true);
-  const newKey = useSignal<string | null>(null);
   /** Text in the filter's field that is not in the address yet. */
   const typed = useSignal<string | null>(null);
   const change = (parameters: Parameters, how?: "replace"): void =>
@@ -128,12 +128,8 @@ export function TableView({ table }: { readonly table: Table }): VNode {
           chosen={structure === undefined ? 0 : 1}
           choose={(at) => change({ structure: at === 0 ? undefined : "" })}
         />
-        <Button class="wide" onClick={() => exportAs("csv")}>
-          Export CSV
-        </Button>
-        <Button class="wide" onClick={() => exportAs("lossless.csv")}>
-          Lossless CSV
-        </Button>
+        <Button onClick={() => exportAs("csv")}>Export CSV</Button>
+        <Button onClick={() => exportAs("lossless.csv")}>Lossless CSV</Button>
         {isEditable(table) && selected.length > 1 && (
           <Button
             class="bad"
@@ -149,7 +145,7 @@ export function TableView({ table }: { readonly table: Table }): VNode {
           <Button
             onClick={() => {
               if (structure !== undefined) change({ structure: undefined });
-              newKey.value = addRow(table);
+              newRow.value = { table, key: newKey() };
             }}
           >
             Add row
@@ -177,10 +173,6 @@ export function TableView({ table }: { readonly table: Table }): VNode {
           {...{ window, cursor, box }}
           sorting={{ column: sorted, isDescending: desc !== undefined, sortBy }}
           isFiltered={filter !== ""}
-          newKey={newKey.value}
-          closeNew={() => {
-            newKey.value = null;
-          }}
         />
       )}
     </div>

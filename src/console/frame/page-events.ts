@@ -1,6 +1,7 @@
 /** Keys and dropped files that work in every view. */
 import { signal } from "@preact/signals";
-import { edits, save, textWarnings } from "../data/edits.ts";
+import { edits, textWarnings } from "../data/edits.ts";
+import { save } from "../data/save.ts";
 import { takeFile } from "../files/chosen-file.ts";
 import { isShortcut } from "../parts/controls.tsx";
 import { dropRepeats } from "../parts/repeats.ts";

@@ -19,6 +19,8 @@ interface Props {
   readonly label: string;
   readonly question?: string | undefined;
   readonly statements: readonly string[];
+  /** Shown below the question and the fault. */
+  readonly details?: ComponentChildren;
   readonly fault?: string | null;
   readonly onEscape?: () => void;
   /** The buttons. */
@@ -26,11 +28,12 @@ interface Props {
 }
 
 /** A bar with statements that have not been sent yet. */
-export const Proposal = ({ label, question, statements, fault, onEscape, children }: Props): VNode => (
+export const Proposal = ({ label, question, statements, details, fault, onEscape, children }: Props): VNode => (
   <section class="proposal" aria-label={label} onKeyDown={({ key }) => key === "Escape" && onEscape?.()}>
     <div>
       {question !== undefined && <p role="status">{question}</p>}
       <Fault text={fault} />
+      {details}
       {statements.length > 0 && <SqlLines statements={statements} />}
     </div>
     <footer>{children}</footer>

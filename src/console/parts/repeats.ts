@@ -53,6 +53,8 @@ function drop(event: Event): void {
 export function dropRepeats(signal: AbortSignal): void {
   const options = { capture: true, signal };
   addEventListener("click", (event) => clickRepeats(event) && drop(event), options);
+  // The second press would take the focus back from the field to which the first click has given it.
+  addEventListener("mousedown", (event) => event.detail > 1 && clickRepeats(event) && drop(event), options);
   addEventListener("keydown", (event) => keyRepeats(event) && drop(event), options);
   for (const type of ["pointerdown", "beforeinput"]) addEventListener(type, forgetPress, options);
 }

@@ -1,6 +1,6 @@
 /** Tables as the console knows them, and the SQL that finds their rows. */
 import { cutBytes, quoted, type Row } from "../../core/tabular/writing/mod.ts";
-import { equals, stillIs } from "./quoting.ts";
+import { equals } from "./quoting.ts";
 
 /** The target of a foreign key of one column. */
 export interface Reference {
@@ -48,22 +48,6 @@ export function keyOf(table: Table, row: Row): string | null {
 }
 
 export const hasKey = ({ columns }: Table): boolean => columns.some(({ isKey }) => isKey);
-
-const [witnessesMax, witnessLengthMax] = [50, 200];
-
-/**
- * Returns conditions on short values that tell a row without a primary key from others. `VACUUM` and new rows may give its
- * rowid to another row. `checked` are the places of the columns that have a condition already.
- */
-export function witnessesOf(table: Table, row: Row, checked: readonly number[]): readonly string[] {
-  if (hasKey(table)) return [];
-  const conditions = table.columns.flatMap(({ name, isGenerated }, at) => {
-    const value = row[at] ?? null;
-    const isShort = cutBytes(value) !== null || JSON.stringify(value).length <= witnessLengthMax;
-    return isShort && !isGenerated && !checked.includes(at) ? [stillIs(name, value)] : [];
-  });
-  return conditions.slice(0, witnessesMax);
-}
 
 /** Returns the column that names a row for people. */
 export const labelColumn = ({ columns }: Table): Column | undefined =>

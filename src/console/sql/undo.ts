@@ -1,8 +1,45 @@
-/** The SQL that takes a change back. */
-import { quoted, type Value } from "../../core/tabular/writing/mod.ts";
+/** The SQL that takes a change back, and the reasons why there may be none. */
+import { tokensOf, wordOf } from "../../core/sql/words/mod.ts";
+import { affinityOf, isNumber, literal, quoted, type Value } from "../../core/tabular/writing/mod.ts";
 import { type Change, changedColumns, type Fields, keyAfter } from "./changes.ts";
-import { equals, insertInto, stillIs } from "./quoting.ts";
-import { hasKey, type Table, witnessesOf } from "./table.ts";
+import { equals, insertInto } from "./quoting.ts";
+import { type Column, hasKey, type Table } from "./table.ts";
+import { isSame, mayBeGarbled } from "./values.ts";
+
+/** Returns the kinds of statement for which a table has triggers, in lower case. */
+const triggerEventsOf = ({ definitions }: Table): readonly string[] =>
+  definitions.flatMap((sql) => {
+    const words = /^CREATE TRIGGER\b/i.test(sql) ? tokensOf(sql).map(wordOf) : [];
+    return words.find((word) => ["insert", "update", "delete"].includes(word)) ?? [];
+  });
+
+/** Returns why taking back the change of a row would not restore the earlier data, or null. `table` is undefined if it is gone. */
+export function obstacleOf(table: Table | undefined, change: Change): string | null {
+  if (table === undefined) return `The table ${change.table} is gone.`;
+  const { op, before = {}, after = {} } = change;
+  const fields = Object.keys({ ...before, ...after });
+  const gone = fields.find((field) => !table.columns.some(({ name }) => name === field));
+  if (gone !== undefined) return `The table ${table.name} has no column ${gone} any more.`;
+  const added = table.columns.find(({ name, isGenerated }) => !isGenerated && !fields.includes(name));
+  if (op === "INSERT" && added !== undefined)
+    return `This commit can't be undone, because its rows may have values in the newer column ${added.name} of ${table.name}.`;
+  // A trigger of the change may have written where the page can't see it, and one of its reverse would write anew.
+  const events = op === "UPDATE" ? ["update"] : ["insert", "delete"];
+  if (triggerEventsOf(table).some((event) => events.includes(event)))
+    return `This commit can't be undone, because ${table.name} has triggers, whose effects can't be taken back reliably.`;
+  if ([...Object.values(before), ...Object.values(after)].some(mayBeGarbled))
+    return `This commit can't be undone, because a text in ${table.name} has U+FFFD, which may stand for bytes that are unknown here.`;
+  return null;
+}
+
+/** Returns the condition that a column has exactly this value, whatever its collation. */
+function stillIs({ name, type }: Column, value: Value): string {
+  const condition = `${quoted(name)} IS ${literal(value)}`;
+  if (typeof value === "string") return `${condition} COLLATE BINARY`;
+  // Only a column without affinity can hold both 1 and 1.0.
+  const isAmbiguous = isNumber(value) && affinityOf(type) === "BLOB";
+  return isAmbiguous ? `${condition} AND typeof(${quoted(name)}) = typeof(${literal(value)})` : condition;
+}
 
 /** Returns a condition for each foreign key to `table`, which holds if no row refers to the one with these values. */
 const unreferenced = (table: Table, values: Fields, tables: readonly Table[]): readonly string[] =>
@@ -13,6 +50,15 @@ const unreferenced = (table: Table, values: Fields, tables: readonly Table[]): r
     }),
   );
 
+/** Returns queries that find a row if a foreign key that the reverse of a change restores has lost the row it refers to. */
+export const orphanQueriesOf = (table: Table, { before = {}, after = {} }: Change): readonly string[] =>
+  table.columns.flatMap(({ name, reference }) => {
+    const key = before[name] ?? null;
+    if (reference === null || key === null || isSame(key, after[name])) return [];
+    const parent = `SELECT 1 FROM ${quoted(reference.table)} WHERE ${equals(reference.column, key)}`;
+    return `SELECT 1 FROM ${quoted(table.name)} WHERE NOT EXISTS (${parent}) AND ${equals(name, key)} LIMIT 1`;
+  });
+
 /**
  * Returns the statement that takes a change back. It leaves a row alone that has changed since, or that other rows of `tables` still
  * refer to, because they would be deleted with it. Null: there is nothing to take back.
@@ -22,12 +68,11 @@ export function reverseOf(table: Table, change: Change, tables: readonly Table[]
   const stored = (fields: Fields) =>
     table.columns.filter(({ name, isGenerated }) => !isGenerated && Object.hasOwn(fields, name));
   const key = keyAfter(table, change);
-  const unchanged = (names: readonly string[]): string =>
-    [key, ...names.map((name) => stillIs(name, after[name] ?? null))].join(" AND ");
+  const compared = stored(after).filter(({ name }) => name !== table.rowid);
+  const unchanged = [key, ...compared.map((column) => stillIs(column, after[column.name] ?? null))].join(" AND ");
   switch (change.op) {
     case "INSERT": {
-      const others = stored(after).flatMap(({ name, isKey }) => (isKey ? [] : [name]));
-      const where = [unchanged(others), ...unreferenced(table, after, tables)].join(" AND ");
+      const where = [unchanged, ...unreferenced(table, after, tables)].join(" AND ");
       return key === null ? null : `DELETE FROM ${quoted(table.name)} WHERE ${where}`;
     }
     case "DELETE": {
@@ -38,13 +83,13 @@ export function reverseOf(table: Table, change: Change, tables: readonly Table[]
     }
     case "UPDATE": {
       const names = changedColumns(change).filter((name) => stored(after).some((column) => column.name === name));
-      const set = names.map((name) => equals(name, before[name] ?? null)).join(", ");
-      const row = table.columns.map(({ name }) => after[name] ?? null);
-      const checked = table.columns.flatMap(({ name }, at) =>
-        names.includes(name) || !Object.hasOwn(after, name) ? [at] : [],
-      );
-      const where = [unchanged(names), ...witnessesOf(table, row, checked)].join(" AND ");
-      return key === null || set === "" ? null : `UPDATE ${quoted(table.name)} SET ${set} WHERE ${where}`;
+      const terms = names.map((name) => equals(name, before[name] ?? null));
+      const { old_row_id = null, new_row_id } = change;
+      const hasMoved = old_row_id !== null && !isSame(old_row_id, new_row_id);
+      if (hasMoved && table.rowid !== null && !names.includes(table.rowid)) terms.push(equals(table.rowid, old_row_id));
+      const set = terms.join(", ");
+      // A constraint with `ON CONFLICT REPLACE` would delete another row that has taken the old value.
+      return key === null || set === "" ? null : `UPDATE OR ABORT ${quoted(table.name)} SET ${set} WHERE ${unchanged}`;
     }
     case "SCHEMA":
       return null;

@@ -1,10 +1,29 @@
 /** Values of SQLite as the console edits them. */
-import { affinityOf, type BlobValue, isNumber, type Value } from "../../core/tabular/writing/mod.ts";
+import { affinityOf, type BlobValue, isBlob, isNumber, textOf, type Value } from "../../core/tabular/writing/mod.ts";
 
 export const blobOf = (bytes: Uint8Array): BlobValue => ({ blob: bytes.toBase64() });
 
 export const isSame = (a: Value | undefined, b: Value | undefined): boolean =>
   a === b || (typeof a === "object" && JSON.stringify(a) === JSON.stringify(b));
+
+/** A node sends U+FFFD for bytes that are not UTF-8, so the stored bytes of a text with it are unknown. */
+export const mayBeGarbled = (value: Value): boolean => !isBlob(value) && textOf(value).includes("\ufffd");
+
+/**
+ * Returns the text of a field, which knows only LF, with the line ends of the `old` text. Lines before and after the edit keep
+ * their own, and new lines get that of their neighbor.
+ */
+export function withLineEnds(entered: string, old: string): string {
+  if (!old.includes("\r")) return entered;
+  const ends = old.match(/\r\n?|\n/g) ?? [];
+  const oldLines = old.split(/\r\n?|\n/);
+  const lines = entered.split("\n");
+  const edited = lines.findIndex((line, at) => line !== oldLines[at]);
+  const added = lines.length - oldLines.length;
+  const endOf = (at: number): string =>
+    ends[edited < 0 || at < edited ? at : Math.max(edited, at - added)] ?? ends.at(-1) ?? "\n";
+  return lines.map((line, at) => (at === lines.length - 1 ? line : line + endOf(at))).join("");
+}
 
 /** Returns a number with a decimal point and no grouping. `1,234` stays, because its comma may be either. */
 function plainNumber(text: string): string {

@@ -98,12 +98,12 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     await tab.press(..."One", "Enter", ..."Two", "Enter");
     await sql("UPDATE track SET title = 'Theirs' WHERE id = 2");
     await tab.press("Control+s");
-    await tab.shows(".fault", "Nothing was saved. Somebody has changed title to Theirs in track (id = 2).");
+    await tab.shows(".conflict-lines", "Somebody has changed track (id = 2): title So What Theirs");
     expect(await sql("SELECT title FROM track WHERE id < 3")).toEqual([["Sinnerman"], ["Theirs"]]);
-    await tab.shows(".sql-lines", "SET title = 'Two' WHERE id = 2 AND title IS 'Theirs'");
-    await tab.press("Control+s");
+    await tab.button("Overwrite 1 row").click();
     await tab.shows(".notice", "Saved 2 rows");
 
+    await tab.cell(3, 2).click();
     await tab.press("Delete", "Control+s");
     await tab.shows(".fault", "NOT NULL constraint failed");
     await tab.button("Discard").click();
@@ -140,9 +140,13 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
       .button(/^Undo…/)
       .first()
       .click();
+    await tab.button("Undo 2 changes").waitFor();
     await sql("UPDATE track SET price = 4 WHERE id = 2");
     await tab.button("Undo 2 changes").click();
-    await tab.shows(".notice", "Undid 1 change. Left 1 row that changed since.");
+    await tab.shows(".fault", "Nothing was undone");
+    await tab.shows(".proposal p", /1 of 2 changes can't be undone.*: track 2\./);
+    await tab.button("Undo 1 of 2 changes").click();
+    await tab.shows(".notice", "Undid 1 change of 2");
     expect(await sql("SELECT id FROM track")).toEqual([[2], [3], [4]]);
   });
 
@@ -202,7 +206,7 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     await tab.press("Control+s");
     await tab.shows(".notice, .fault", /Nothing|Saved/);
     expect(await sql("SELECT who FROM visit WHERE note IS NULL")).toEqual([["Ada"], ["Ben"], ["Chen"], ["Dina"]]);
-    await tab.shows(".fault", /\(rowid = 2\) now has who Ben.*\(rowid = 3\) now has who Chen/);
+    await tab.shows(".conflict-lines", /\(rowid = 2\): who Ada Ben\n.*\(rowid = 3\): who Ben Chen/);
 
     await tab.button("Discard").click();
     await tab.cell(4, 3).click();
@@ -323,7 +327,7 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     const tab = await open(at("data/pair"));
     await tab.cell(2, 3).click();
     await tab.press(..."new", "Enter");
-    await tab.shows(".sql-lines", "UPDATE pair SET note = 'new' WHERE a = 'x' AND b = 2 AND note IS 'old'");
+    await tab.shows(".sql-lines", "UPDATE pair SET note = 'new' WHERE a = 'x' AND b = 2");
     await tab.press("Control+s");
     await tab.link(/^notes/).click();
     await tab.shows(tab.cell(2, 1), "new");

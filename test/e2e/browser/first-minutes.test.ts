@@ -87,7 +87,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await hands.goTo(tab, "customer");
       await tab.shows(tab.cell(3, 2), "Chen Diaz");
       await hands.editThirdName(tab, "Chen Li");
-      await tab.shows(".sql-lines", "UPDATE customer SET name = 'Chen Li' WHERE id = 3 AND name IS 'Chen Diaz'");
+      await tab.shows(".sql-lines", "UPDATE customer SET name = 'Chen Li' WHERE id = 3");
       // A purchase may replace the commit in the strip at any moment.
       await tab.page.evaluate(`window.strips = [];
       new MutationObserver(() => strips.push(document.querySelector(".latest").textContent))
@@ -164,7 +164,7 @@ describe.skipIf(!hasChromium)("the console", () => {
   test.each(
     firstInCi([
       ["after the commit but before the response", "db/transaction/commit"],
-      ["before the commit", "db/execute"],
+      ["before the commit", "db/request"],
     ] as const),
   )("the console saves edits exactly once if its node, the leader, dies %s", async (_, path) => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
