@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
 import { type Database, music, sharedDatabase } from "./database.ts";
-import { sharedBrowser, type Tab, telephone } from "./tab.ts";
+import { connectionLost, sharedBrowser, type Tab, telephone } from "./tab.ts";
 
 const time = 1_767_600_000_000;
 const member = (id: number, role: string) => ({
   ...{ id: `n${id}`, role, api_url: `http://localhost:${3999 + 2 * id}`, version: "1", index: 1483, lag: 0, writes: 0 },
-  ...{ database_bytes: 10_400_000, memory_bytes: 132_000_000, started_at: time - 1_000_000, pid: 23_790 },
+  ...{ database_bytes: 10_400_000, memory_bytes: 132_000_000, started_at: time - 1_000_000, pid: 23_790, voter: true },
   ...(role === "unreachable" && { index: null, lag: null, database_bytes: null, memory_bytes: null, started_at: null }),
 });
 
@@ -156,6 +156,12 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
   await tab.shows(".outage", "no majority");
   await tab.shows(tab.cell(1, 2), "Sinnerman");
   await look("no-majority");
+  await tab.page.route("**/cluster", (route) => route.fulfill({ status: 503 }));
+  tab.expected.push(connectionLost);
+  await tab.link("Cluster").click();
+  await tab.shows(".count", "The state of the cluster is unknown.");
+  await tab.shows(".guests, .trends", /shop-7.*Memory/s);
+  await look("no-report");
   await tab.button("Log in").click();
   await tab.shows(".login", "Password");
   await look("login");
