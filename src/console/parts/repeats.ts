@@ -12,7 +12,7 @@ const repeatMs = 500;
 const pressingKeys: readonly string[] = ["Control", "Meta", "Shift", "Enter", " "];
 
 /** A button, or the name of a shortcut. */
-type Control = Element | "run" | "save";
+type Control = Element | "run" | "run all" | "save";
 
 /** The last press by keyboard, or null if the user has done something else since. */
 let last: { readonly control: Control; readonly timeMs: number } | null = null;
@@ -37,7 +37,8 @@ function clickRepeats(event: MouseEvent): boolean {
 
 function keyRepeats(event: KeyboardEvent): boolean {
   if (isShortcut(event, "S")) return pressRepeats("save", event) || event.repeat;
-  if (event.key === "Enter" && hasModifier(event)) return pressRepeats("run", event) || event.repeat;
+  if (event.key === "Enter" && hasModifier(event))
+    return pressRepeats(event.shiftKey ? "run all" : "run", event) || event.repeat;
   if (!pressingKeys.includes(event.key)) forgetPress();
   const clicksButton =
     event.key === "Enter" && event.target instanceof Element && event.target.matches("button, form input");
