@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import { cutBytes, quoted, type Row, type Value } from "../../core/tabular/writing/mod.ts";
 import { ChangeValues } from "../changes/change-values.tsx";
-import { fieldBytesMax, type Result, read, readRows } from "../client/statements.ts";
+import { type Result, read } from "../client/statements.ts";
 import { Button } from "../parts/controls.tsx";
 import { Panel } from "../parts/panel.tsx";
 import { clockText, grouped, lineOf } from "../parts/wording.ts";
@@ -12,12 +12,12 @@ import { equals } from "../sql/quoting.ts";
 import { labelColumn, selectFrom, type Table } from "../sql/table.ts";
 import { commits } from "../state/commits.ts";
 import { touched } from "../state/counts.ts";
-import { complain } from "../state/notice.ts";
 import { tables } from "../state/schema.ts";
 import { addDefaultRow, deleteRow, editOf, isSaving, pendingValue, setValue, shownValue, takeBack } from "./edits.ts";
 import { Field } from "./field.tsx";
 import { loadLabels } from "./labels.ts";
 import { rowsLink } from "./reference-value.tsx";
+import { RowReader } from "./row-reader.ts";
 import { afterSave } from "./save.ts";
 import { isEditable } from "./table-grid.tsx";
 
@@ -96,35 +96,27 @@ interface Props {
   readonly row: Row | null;
   /** Query for the row, if it has no key. */
   readonly sql?: string;
-  /** Whether the row is no longer among those of the grid. */
-  readonly isOutside?: boolean;
   readonly close: () => void;
 }
 
-/** Returns the row with its long values whole, once they are loaded. Reads it again whenever it may have changed. */
-function useWholeRow({ table, rowKey, row, sql = "", isOutside = false }: Props): Row {
-  const loaded = useSignal<{ readonly query: string; readonly table: Table; readonly row: Row } | null>(null);
-  const isNeeded = isOutside || (row?.some((value) => cutBytes(value) !== null) ?? false);
+/**
+ * Returns the row as it is stored, once that is loaded. The grid's version is not enough, because it doesn't show changes beyond
+ * the start of a long value, and ends when the row leaves the filter.
+ */
+function useWholeRow({ table, rowKey, row, sql = "" }: Props): Row {
+  const isNeeded = row !== null && (rowKey !== null || row.some((value) => cutBytes(value) !== null));
   const query = rowKey === null ? sql : `${selectFrom(table)} WHERE ${rowKey}`;
+  const reader = useMemo(() => (isNeeded ? new RowReader(query) : null), [table, query, isNeeded]);
   useEffect(() => {
-    if (!isNeeded) {
-      loaded.value = null;
-      return undefined;
-    }
-    const controller = new AbortController();
-    async function load(): Promise<void> {
-      const [whole] = await readRows(query, { valueBytesMax: fieldBytesMax, signal: controller.signal });
-      if (whole !== undefined) loaded.value = { query, table, row: whole };
-    }
-    load().catch(complain);
-    afterSave.add(load);
+    if (reader === null) return undefined;
+    afterSave.add(reader.read);
     return () => {
-      afterSave.delete(load);
-      controller.abort();
+      afterSave.delete(reader.read);
+      reader.close();
     };
-    // A change beyond the start of a long value doesn't show in `row`.
-  }, [table, query, isNeeded, JSON.stringify(row), touched.value.get(table.name)]);
-  return isNeeded && loaded.value?.query === query && loaded.value.table === table ? loaded.value.row : (row ?? []);
+  }, [reader]);
+  useEffect(() => void reader?.read(), [reader, JSON.stringify(row), touched.value.get(table.name)]);
+  return reader?.row.value ?? row ?? [];
 }
 
 /** One row as a form. */

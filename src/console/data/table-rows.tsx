@@ -66,10 +66,10 @@ export function TableRows({ window, cursor, box, sorting, isFiltered }: Props): 
   // The panel keeps its row when that scrolls out of the loaded ones, and while somebody types in it.
   const last = useRef<Shown | null>(null);
   const isTypedIn = useSignal(false);
-  const isOutside = isOpen.value && isTypedIn.value && window.keyAt(place) !== last.current?.rowKey;
-  if (!isOutside && row !== undefined)
+  const isKept = isOpen.value && isTypedIn.value && window.keyAt(place) !== last.current?.rowKey;
+  if (!isKept && row !== undefined)
     last.current = { table, row, rowKey: window.keyAt(place), sql: window.queries.page(place, place + 1) };
-  else if (!isOutside && place >= window.height) last.current = null;
+  else if (!isKept && place >= window.height) last.current = null;
 
   function setOpen(value: boolean): void {
     isOpen.value = value;
@@ -91,9 +91,7 @@ export function TableRows({ window, cursor, box, sorting, isFiltered }: Props): 
         <p class="no-rows">{isFiltered ? "No row fits this filter." : "This table has no rows yet."}</p>
       )}
       {isNew && <RowPanel key={newKey} table={table} rowKey={newKey} row={null} close={closeNew} />}
-      {!isNew && isOpen.value && last.current && (
-        <RowPanel {...last.current} isOutside={isOutside} close={() => setOpen(false)} />
-      )}
+      {!isNew && isOpen.value && last.current && <RowPanel {...last.current} close={() => setOpen(false)} />}
     </div>
   );
 }
