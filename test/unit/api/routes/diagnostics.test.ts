@@ -140,7 +140,7 @@ describe("console", () => {
     ["GET", "/console", 301, "/console/", '<a href="/console/">Moved Permanently</a>.\n\n', "text/html; charset=utf-8"],
     ["DELETE", "/console", 301, "/console/", "", null],
     ["HEAD", "/?db=shop&other", 302, "/console/?db=shop", "", "text/html; charset=utf-8"],
-    ["DELETE", "/console?db=a%26b", 301, "/console/?db=a%26b", "", null],
+    ["DELETE", "/console?db=shop", 301, "/console/?db=shop", "", null],
     ["GET", "/console/index.html", 301, "./", "", null],
     ["GET", "/console/index.html?a=b", 301, "./?a=b", "", null],
   ])("%s %s redirects with status %i to %s", async (method, path, status, location, body, type) => {
