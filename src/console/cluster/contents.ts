@@ -2,13 +2,9 @@
 import { database, sendWithRetries } from "../client/connection.ts";
 import { may, session } from "../client/session.ts";
 import { read } from "../client/statements.ts";
+import type { DatabasePage } from "../state/databases.ts";
 import { loadSchema, tables } from "../state/schema.ts";
 import type { Contents, Names } from "./backup-texts.ts";
-
-interface ListPage {
-  readonly databases: readonly { readonly name: string }[];
-  readonly next: string | null;
-}
 
 /** Returns the named database in which the page's requests run, or null for the default one. */
 export const namedDatabase = (): string | null => session.value?.database ?? database;
@@ -21,7 +17,7 @@ async function readTables(): Promise<Names> {
 async function readNamedDatabases(): Promise<Names> {
   const names: string[] = [];
   for (let after: string | null = ""; after !== null;) {
-    const page: ListPage = await sendWithRetries(`databases?limit=5000&after=${after}`);
+    const page: DatabasePage = await sendWithRetries(`databases?limit=5000&after=${after}`);
     names.push(...page.databases.map(({ name }) => name));
     after = page.next;
   }

@@ -5,6 +5,7 @@ import { database, sendOnce, sendWithRetries } from "../client/connection.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
 import { cluster } from "../state/cluster.ts";
+import { listDatabases } from "../state/databases.ts";
 import { canLogIn, checkedName, permissionsIn, termsOf } from "./token-form.ts";
 
 interface Token extends Readonly<Record<"db" | "expires" | "subject", string | null>> {
@@ -33,8 +34,8 @@ const fields = {
 };
 
 async function hasDatabase(name: string): Promise<boolean> {
-  const page = await sendWithRetries<{ databases: { name: string }[] }>(`databases?limit=1&prefix=${name}`);
-  return page.databases[0]?.name === name;
+  const { databases } = await listDatabases(name);
+  return databases[0]?.name === name;
 }
 
 /** Judges by the node's clock, as the node does. */
