@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { database, lacksMajority, readOwnCopy, readsOwnCopy } from "../client/connection.ts";
+import { database, isLost, lacksMajority, readOwnCopy, readsOwnCopy } from "../client/connection.ts";
 import { askForLogin, logOut, may, mayFully, session } from "../client/session.ts";
 import { ChosenTable } from "../data/chosen-table.tsx";
 import { SaveBar } from "../data/save-bar.tsx";
@@ -158,7 +158,7 @@ export function Frame(): VNode {
       </header>
       <TableList />
       <main ref={main} tabIndex={-1}>
-        {lacksMajority.value && <NoMajority />}
+        {lacksMajority.value && !isLost.value && <NoMajority />}
         {StallBanner && <StallBanner />}
         <View />
         <SaveBar />

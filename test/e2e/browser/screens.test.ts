@@ -48,7 +48,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(".top nav", /TokensRejections$/);
     expect(await tab.cutOff()).toEqual([]);
 
-    await tab.link("Data").click();
+    await tab.page.goto(`${hub.url}/console/#data/artist`);
     expect(String(await tab.download(tab.button("Export CSV")))).toContain("Nina Simone");
     expect(await tab.cutOff()).toEqual([]);
 
