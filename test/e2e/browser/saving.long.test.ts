@@ -1,7 +1,7 @@
 /** A save in the console while the leader, which serves the page, dies. */
 import { describe, expect, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
-import { startCluster } from "../../support/cluster-fixture.ts";
+import { handOver, startCluster } from "../../support/cluster-fixture.ts";
 import { rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser } from "./tab.ts";
 
@@ -41,6 +41,8 @@ describe.skipIf(!hasChromium)("a failover during a save in the console", () => {
       },
       { times: 1 },
     );
+    // A slow machine may have held an election meanwhile, and a transaction outlives the death of a follower.
+    if ((await cluster.leader()) !== leader) await handOver(cluster, leader);
     await tab.press("Control+s");
     return { tab, leader, names: (): Promise<readonly unknown[]> => sql("SELECT name FROM t") };
   }
@@ -57,7 +59,7 @@ describe.skipIf(!hasChromium)("a failover during a save in the console", () => {
 
   test("the repeated save checks the rows again", async () => {
     const { tab, names } = await saveAcrossFailover("db/request", ["UPDATE t SET name = 'theirs' WHERE name = 'b'"]);
-    await tab.shows(".conflict-lines", "name b theirs");
+    await tab.shows(".notice, .proposal p", "name b theirs");
     expect(await names()).toEqual(["a", "theirs", "c"]);
     await tab.button("Overwrite 1 row").click();
     await tab.shows(".notice", "Saved 3 rows");
