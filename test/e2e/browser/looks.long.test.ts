@@ -126,6 +126,7 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
     .button(/^Undo…/)
     .first()
     .click();
+  await tab.button("Undo 1 change").waitFor();
   await look("changes");
   await tab.link("Activity").click();
   await tab.shows(".entry", /holds the write lock.*1,200 calls/s);
