@@ -1,6 +1,7 @@
 /** Tables as the console knows them, and the SQL that finds their rows. */
 import { cutBytes, quoted, type Row } from "../../core/tabular/writing/mod.ts";
 import { equals } from "./quoting.ts";
+import { mayBeGarbled } from "./values.ts";
 
 /** The target of a foreign key of one column. */
 export interface Reference {
@@ -41,10 +42,12 @@ export const selectFrom = (table: Table): string =>
 /** Returns the condition for exactly this row of `selectFrom`, or null if the row has no key. */
 export function keyOf(table: Table, row: Row): string | null {
   const keys = table.columns.flatMap(({ name, isKey }, at) => (isKey ? [{ name, value: row[at] ?? null }] : []));
-  if (keys.length > 0 && keys.every(({ value }) => value !== null && cutBytes(value) === null))
-    return keys.map(({ name, value }) => equals(name, value)).join(" AND ");
   const rowid = row[rowidPlace(table)] ?? null;
-  return table.rowid === null || rowid === null ? null : equals(table.rowid, rowid);
+  const byRowid = table.rowid === null || rowid === null ? null : equals(table.rowid, rowid);
+  if (keys.length === 0 || keys.some(({ value }) => value === null || cutBytes(value) !== null)) return byRowid;
+  const byKeys = keys.map(({ name, value }) => equals(name, value)).join(" AND ");
+  // A key with invalid UTF-8 would find no row, or the one that really has U+FFFD.
+  return keys.some(({ value }) => mayBeGarbled(value)) ? (byRowid ?? byKeys) : byKeys;
 }
 
 export const hasKey = ({ columns }: Table): boolean => columns.some(({ isKey }) => isKey);

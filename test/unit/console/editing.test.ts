@@ -4,7 +4,7 @@ import { excerptsOf } from "../../../src/console/changes/excerpts.ts";
 import type { Change } from "../../../src/console/sql/changes.ts";
 import { contains } from "../../../src/console/sql/quoting.ts";
 import { differencesOf, mayBeSame, type StoredRow } from "../../../src/console/sql/stored-row.ts";
-import type { Table } from "../../../src/console/sql/table.ts";
+import { keyOf, type Table } from "../../../src/console/sql/table.ts";
 import { obstacleOf, reverseOf } from "../../../src/console/sql/undo.ts";
 import { withLineEnds } from "../../../src/console/sql/values.ts";
 import type { Value } from "../../../src/core/tabular/writing/mod.ts";
@@ -85,4 +85,14 @@ test("undo in the console restores a rowid, and tells 1 from 1.0", () => {
   database.exec("UPDATE t SET a = 1");
   undo.run();
   expect(database.prepare("SELECT rowid FROM t").get()?.rowid).toBe(1);
+});
+
+test.each([
+  ["tea", "rowid", "name = 'tea'"],
+  ["t\ufffda", "rowid", "rowid = 7"],
+  ["t\ufffda", null, "name = 't\ufffda'"],
+])("the row with the key %j and the rowid column %j is found by %s", (name, rowid, condition) => {
+  const key = { name: "name", type: "TEXT", isRequired: false, defaultSql: null, isGenerated: false, reference: null };
+  const keyed: Table = { name: "t", type: "table", columns: [{ ...key, isKey: true }], rowid, definitions: [] };
+  expect(keyOf(keyed, [name, 7])).toBe(condition);
 });
