@@ -9,8 +9,8 @@ export interface Session {
   readonly login: "none" | "needed" | "done";
   /** The first is the one that the node's users most likely have. */
   readonly methods: readonly ("password" | "token")[];
-  /** Why the last login no longer works. The node doesn't know of a "cookie" that the browser has dropped. */
-  readonly ended?: "forgotten" | "expired" | "token" | "password" | "permission" | "cookie";
+  /** Why the last login no longer works. The page adds "cookie" if the browser has dropped it, and "replaced". */
+  readonly ended?: "forgotten" | "expired" | "token" | "password" | "permission" | "cookie" | "replaced";
   readonly user?: string | null;
   readonly permissions?: readonly string[];
   /** The only database that the user reaches. */
@@ -40,13 +40,24 @@ export function actionsOn(table: string): readonly string[] | undefined {
   return rules && ([rules[foldCase(table)], rules["*"]].find(Array.isArray) ?? []);
 }
 
-/** A login that has ended leads to the login page, even if the node also serves visitors without one. */
+/** A name is not enough to tell logins apart, because the tokens of different tenants may have the same one, or none. */
+const identityOf = ({ login, user, database, tables }: Session): string =>
+  JSON.stringify([login, user, database, tables]);
+
+/** A login that has ended leads to the login page, even if the node now serves the page as a visitor or as another user. */
 export async function loadSession(): Promise<void> {
   const loaded = await sendWithRetries<Session>(path);
-  if (session.peek()?.login === "done" && loaded.login !== "done")
-    session.value = { login: "needed", methods: loaded.methods, ended: loaded.ended ?? "cookie" };
-  else if (JSON.stringify(loaded) !== JSON.stringify(session.peek())) session.value = loaded;
+  const old = session.peek();
+  if (old?.login === "done" && identityOf(loaded) !== identityOf(old)) {
+    const ended = loaded.login === "done" ? "replaced" : (loaded.ended ?? "cookie");
+    session.value = { login: "needed", methods: loaded.methods, ended };
+  } else if (JSON.stringify(loaded) !== JSON.stringify(old)) session.value = loaded;
 }
+
+// All tabs share the cookie. After a login in another one, no request is denied, and this page's edits would go to that user's database.
+addEventListener("focus", () => {
+  if (session.peek()?.login === "done") loadSession().catch(() => undefined);
+});
 
 /** The last session in which the page has shown data. */
 let shown: Session | null = null;
@@ -59,7 +70,7 @@ export function askForLogin(): void {
 /** Logs in. The page keeps its edits after an expired login, but shows another user nothing of the last one. */
 export async function logIn(credentials: Credentials): Promise<void> {
   const begun = await sendOnce<Session>(path, { body: credentials });
-  if (shown === null || (shown.login === "done" && shown.user === begun.user)) session.value = begun;
+  if (shown === null || identityOf(shown) === identityOf(begun)) session.value = begun;
   else location.reload();
 }
 

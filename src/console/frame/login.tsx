@@ -13,6 +13,7 @@ const endings = {
   password: "the password has been changed, or the user removed",
   permission: "you no longer have the permission to use the console",
   cookie: "you have logged out in another tab, or the login has reached its limit of 12 hours",
+  replaced: "another tab has logged in as somebody else, or your access has changed",
 } as const;
 
 async function logInByToken(token: string): Promise<void> {

@@ -101,6 +101,29 @@ describe.skipIf(!hasChromium)("the console over HTTPS", () => {
     await tab.button("Add row").waitFor();
   });
 
+  test("a tenant's edits never reach another tenant who logs in, in another tab or in the same one", async () => {
+    for (const db of ["north", "south"]) {
+      await client.post(`/databases/${db}`);
+      await client.post(`/db/execute?db=${db}`, { data: [`CREATE TABLE notes AS SELECT '${db}' AS body`] });
+    }
+    const tab = await visit("data/notes");
+    await tab.button("Use a token").click();
+    await enterToken(tab, tokenOf({ db: "north" }));
+    await tab.shows(tab.cell(1, 1), "north");
+    await tab.cell(1, 1).click();
+    await tab.press(..."private", "Enter");
+    await tab.shows(".edit-list", "private");
+
+    const data = { token: tokenOf({ db: "south" }) };
+    await tab.page.request.post(`${url}/console/session`, { data, headers: { "X-Quolite-Console": "1" } });
+    await tab.page.evaluate("dispatchEvent(new Event('focus'))");
+    await tab.shows(".login", "another tab has logged in as somebody else");
+    await tab.button("Use a token").click();
+    await Promise.all([tab.page.waitForEvent("load"), enterToken(tab, data.token)]);
+    await tab.shows(tab.cell(1, 1), "south");
+    expect(await tab.page.locator(".edit-list").count()).toBe(0);
+  });
+
   variant("a change of the users ends their logins with the reason, and each browser can log in again", async () => {
     const carol = { ...bob, username: "carol" };
     const dan = { ...bob, username: "dan" };
