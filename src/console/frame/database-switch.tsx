@@ -65,6 +65,13 @@ export function DatabaseSwitch(): VNode | null {
   };
   const name = bound ?? database ?? defaultName;
   if (bound === undefined && !hasNamed) return null;
+  // The address may be the previous user's, or come from a link.
+  if (bound !== undefined && database !== null && database !== bound)
+    return (
+      <p class="database">
+        <a href="./">Open {bound}</a>
+      </p>
+    );
   if (!maySwitch) return <p class="database">{name}</p>;
   return (
     <>

@@ -122,6 +122,11 @@ describe.skipIf(!hasChromium)("the console over HTTPS", () => {
     await Promise.all([tab.page.waitForEvent("load"), enterToken(tab, data.token)]);
     await tab.shows(tab.cell(1, 1), "south");
     expect(await tab.page.locator(".edit-list").count()).toBe(0);
+
+    // An address of the other tenant's database leads to one's own.
+    await tab.page.goto(`${url}/console/?db=north`);
+    await tab.page.getByRole("link", { name: "Open south" }).click();
+    await tab.shows(tab.cell(1, 1), "south");
   });
 
   variant("a change of the users ends their logins with the reason, and each browser can log in again", async () => {
