@@ -8,7 +8,7 @@ import { fieldBytesMax, readRows } from "../client/statements.ts";
 import { lineOf } from "../parts/wording.ts";
 import { equals, insertInto } from "../sql/quoting.ts";
 import { type Difference, isExact, mayBeSame, type StoredRow, storedRowOf, storedRowQuery } from "../sql/stored-row.ts";
-import { keyOf, type Table } from "../sql/table.ts";
+import { keyOf, mayReplaceRows, type Table } from "../sql/table.ts";
 import { expectsNumber, isSame } from "../sql/values.ts";
 import { tableNamed } from "../state/schema.ts";
 
@@ -76,14 +76,16 @@ export const rowNameOf = ({ kind, table, key }: Edit): string =>
   `${table.name} (${kind === "insert" ? key : lineOf(key, 60)})`;
 
 export function sqlOf({ kind, table, key, values }: Edit): string {
+  // The clause also overrides those in the table's triggers, so other tables go without it.
+  const onConflict = mayReplaceRows(tableNamed(table.name) ?? table) ? " OR ABORT" : "";
   switch (kind) {
     case "insert":
-      return `INSERT ${insertInto(table.name, [...values])}`;
+      return `INSERT${onConflict} ${insertInto(table.name, [...values])}`;
     case "delete":
       return `DELETE FROM ${quoted(table.name)} WHERE ${key}`;
     case "update": {
       const set = [...values].map(([name, value]) => equals(name, value)).join(", ");
-      return `UPDATE ${quoted(table.name)} SET ${set} WHERE ${key}`;
+      return `UPDATE${onConflict} ${quoted(table.name)} SET ${set} WHERE ${key}`;
     }
   }
 }

@@ -2,9 +2,18 @@ import type { VNode } from "preact";
 import { Button, Shortcut } from "../parts/controls.tsx";
 import { Proposal } from "../parts/proposal.tsx";
 import { counted } from "../parts/wording.ts";
+import { tableNamed } from "../state/schema.ts";
 import { EditList } from "./edit-list.tsx";
-import { discard, edits, isSaving, saveError, textWarnings } from "./edits.ts";
+import { discard, type Edit, edits, isSaving, saveError, textWarnings } from "./edits.ts";
 import { overwrite, save } from "./save.ts";
+
+/** Names the tables that deletions reach through foreign keys, directly or by way of each other. */
+function cascadeNote(all: readonly Edit[]): string | null {
+  const childrenOf = (name: string): readonly string[] => tableNamed(name)?.cascadesTo ?? [];
+  const reached = new Set(all.flatMap(({ kind, table }) => (kind === "delete" ? childrenOf(table.name) : [])));
+  for (const name of reached) for (const child of childrenOf(name)) reached.add(child);
+  return reached.size === 0 ? null : `This also deletes any dependent rows in ${[...reached].join(", ")}.`;
+}
 
 /** The SQL of all edits, with the buttons that send or drop it. */
 export function SaveBar(): VNode | null {
@@ -20,7 +29,7 @@ export function SaveBar(): VNode | null {
   // New rows aren't in the grid, and their statements may be scrolled out of view behind the other edits.
   const added = all.filter(({ kind }) => kind === "insert").length;
   const addedNote = added > 0 && all.length > 1 && `Saving adds ${counted(added, "new row")}.`;
-  const question = [textNote, addedNote].filter(Boolean).join(" ") || undefined;
+  const question = [textNote, addedNote, cascadeNote(all)].filter(Boolean).join(" ") || undefined;
   const conflicts = all.flatMap(({ conflict }) => conflict ?? []);
   const gone = conflicts.filter(({ now }) => now === null).length;
   const overwriting =

@@ -27,6 +27,8 @@ export interface Table {
   readonly rowid: string | null;
   /** Statements that create the table, its indexes and its triggers. */
   readonly definitions: readonly string[];
+  /** The tables that refer to this one with `ON DELETE CASCADE`. */
+  readonly cascadesTo: readonly string[];
 }
 
 /** Returns the place of the rowid in a row of `selectFrom`, or -1. */
@@ -51,6 +53,10 @@ export function keyOf(table: Table, row: Row): string | null {
 }
 
 export const hasKey = ({ columns }: Table): boolean => columns.some(({ isKey }) => isKey);
+
+/** Whether a write may silently delete another row, through a constraint with `ON CONFLICT REPLACE`. */
+export const mayReplaceRows = ({ definitions }: Table): boolean =>
+  definitions.some((sql) => /^CREATE TABLE\b.*\bCONFLICT\b.*\bREPLACE\b/is.test(sql));
 
 /** Returns the column that names a row for people. */
 export const labelColumn = ({ columns }: Table): Column | undefined =>

@@ -99,6 +99,39 @@ describe.skipIf(!hasChromium)("the console's pending edits", () => {
     expect(await sql("SELECT id FROM part")).toEqual([[3]]);
   });
 
+  test("an edit never replaces another row through ON CONFLICT REPLACE", async () => {
+    await sql(
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT UNIQUE ON CONFLICT REPLACE)",
+      "INSERT INTO t VALUES (1, 'x'), (2, 'y')",
+    );
+    const tab = await open(at("data/t"));
+    await tab.cell(1, 2).click();
+    await tab.press("y", "Enter", "Control+s");
+    await tab.shows(".fault", "UNIQUE constraint failed: t.a");
+    await tab.button("Discard").click();
+    await tab.page.locator(".proposal").waitFor({ state: "detached" });
+    await tab.button("Add row").click();
+    await tab.page.getByLabel("a", { exact: true }).fill("y");
+    await tab.press("Control+s");
+    await tab.shows(".fault", "UNIQUE constraint failed: t.a");
+    expect(await sql("SELECT id || a FROM t ORDER BY id")).toEqual([["1x"], ["2y"]]);
+  });
+
+  test("a deletion names the tables to which it cascades", async () => {
+    await sql(
+      "CREATE TABLE home (a, b, PRIMARY KEY (a, b))",
+      "CREATE TABLE cat (id PRIMARY KEY, a, b, FOREIGN KEY (a, b) REFERENCES HOME ON DELETE CASCADE)",
+      "CREATE TABLE flea (id PRIMARY KEY, cat REFERENCES cat ON DELETE CASCADE, mother REFERENCES flea ON DELETE CASCADE)",
+      "CREATE TABLE toy (cat REFERENCES cat ON DELETE SET NULL)",
+      "INSERT INTO home VALUES (1, 1), (2, 2)",
+    );
+    const tab = await open(at("data/home"));
+    await tab.cell(1, 1).click();
+    await tab.press("Shift+ArrowDown");
+    await tab.button("Delete 2 rows…").click();
+    await tab.shows(".proposal [role=status]", "This also deletes any dependent rows in cat, flea.");
+  });
+
   test("the row panel shows a long text as saved, keeps its line ends, and takes a line break in a short one", async () => {
     const long = `one\r\ntwo\n${"z".repeat(1500)}`;
     await sql("CREATE TABLE t (long TEXT, short TEXT)", `INSERT INTO t VALUES ('${long}1', 'a')`);

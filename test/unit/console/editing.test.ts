@@ -65,7 +65,14 @@ test.each<[Value, Value, string, string]>([
 });
 
 const plain = { type: "", isRequired: false, defaultSql: null, isKey: false, isGenerated: false, reference: null };
-const table: Table = { name: "t", type: "table", columns: [{ ...plain, name: "a" }], rowid: "rowid", definitions: [] };
+const table: Table = {
+  name: "t",
+  type: "table",
+  columns: [{ ...plain, name: "a" }],
+  rowid: "rowid",
+  definitions: [],
+  cascadesTo: [],
+};
 const trigger = 'CREATE TRIGGER "update" AFTER DELETE ON t BEGIN UPDATE u SET b = 1; END';
 
 test.each<[Change, readonly string[], RegExp]>([
@@ -93,6 +100,13 @@ test.each([
   ["t\ufffda", null, "name = 't\ufffda'"],
 ])("the row with the key %j and the rowid column %j is found by %s", (name, rowid, condition) => {
   const key = { name: "name", type: "TEXT", isRequired: false, defaultSql: null, isGenerated: false, reference: null };
-  const keyed: Table = { name: "t", type: "table", columns: [{ ...key, isKey: true }], rowid, definitions: [] };
+  const keyed: Table = {
+    name: "t",
+    type: "table",
+    columns: [{ ...key, isKey: true }],
+    rowid,
+    definitions: [],
+    cascadesTo: [],
+  };
   expect(keyOf(keyed, [name, 7])).toBe(condition);
 });

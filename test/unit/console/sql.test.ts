@@ -66,7 +66,7 @@ test("undo in the console doesn't change a different row that has reused the row
   const plain = { type: "", isRequired: false, defaultSql: null, isKey: false, isGenerated: false, reference: null };
   const columns = ["who", "paid"].map((name) => ({ ...plain, name }));
   const undo = reverseOf(
-    { name: "visit", type: "table", columns, rowid: "rowid", definitions: [] },
+    { name: "visit", type: "table", columns, rowid: "rowid", definitions: [], cascadesTo: [] },
     { op: "UPDATE", new_row_id: 1, before: { who: "Ada", paid: 0 }, after: { who: "Ada", paid: 1 } },
     [],
   );
@@ -78,7 +78,7 @@ test("undo in the console doesn't change a different row that has reused the row
 
 test("undo in the console leaves an inserted row alone while other rows refer to it", () => {
   const plain = { type: "", isRequired: false, defaultSql: null, isKey: false, isGenerated: false, reference: null };
-  const table = { type: "table", rowid: "rowid", definitions: [] } as const;
+  const table = { type: "table", rowid: "rowid", definitions: [], cascadesTo: [] } as const;
   const homes = { ...table, name: "homes", rowid: "id", columns: [{ ...plain, name: "id", isKey: true }] };
   const cats = {
     ...table,
