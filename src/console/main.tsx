@@ -1,7 +1,7 @@
 /** The console: the program of the page that a node serves at `/console/`. */
 import { signal } from "@preact/signals";
 import { render, type VNode } from "preact";
-import { isBoundElsewhere, loadSession, session } from "./client/session.ts";
+import { loadSession, session } from "./client/session.ts";
 import { Frame } from "./frame/frame.tsx";
 import { Login } from "./frame/login.tsx";
 import { Fault } from "./parts/controls.tsx";
@@ -12,7 +12,7 @@ const fault = signal<string | null>(null);
 function Page(): VNode {
   const current = session.value;
   if (current === null) return <Fault text={fault.value} />;
-  return current.login === "needed" || isBoundElsewhere(current) ? <Login session={current} /> : <Frame />;
+  return current.login === "needed" ? <Login session={current} /> : <Frame />;
 }
 
 loadSession().catch((error) => {

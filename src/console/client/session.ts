@@ -1,7 +1,7 @@
 /** The user of this page and their permissions. */
 import { effect, signal } from "@preact/signals";
 import { foldCase } from "../../core/sql/words/mod.ts";
-import { database as pageDatabase, sendOnce, sendWithRetries, wasDenied } from "./connection.ts";
+import { sendOnce, sendWithRetries, wasDenied } from "./connection.ts";
 import type { Credentials } from "./credentials.ts";
 
 export interface Session {
@@ -39,10 +39,6 @@ export function actionsOn(table: string): readonly string[] | undefined {
   const rules = session.value?.tables;
   return rules && ([rules[foldCase(table)], rules["*"]].find(Array.isArray) ?? []);
 }
-
-/** Whether the user reaches only a database other than the one in the page's address. */
-export const isBoundElsewhere = ({ database }: Session): boolean =>
-  database !== undefined && pageDatabase !== null && database !== pageDatabase;
 
 /** A name is not enough to tell logins apart, because the tokens of different tenants may have the same one, or none. */
 const identityOf = ({ login, user, database, tables }: Session): string =>

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { tokenMistake } from "../client/credentials.ts";
-import { isBoundElsewhere, logIn, type Session } from "../client/session.ts";
+import { logIn, type Session } from "../client/session.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
@@ -59,12 +59,6 @@ export function Login({ session }: { readonly session: Session }): VNode {
       >
         <h1>quolite</h1>
         {ended !== undefined && <p role="status">Your login has ended, because {endings[ended]}.</p>}
-        {isBoundElsewhere(session) && (
-          <p role="status">
-            This address is for a database that your login doesn’t reach.{" "}
-            <a href={`?db=${session.database}`}>Open {session.database}</a>, or log in as somebody else.
-          </p>
-        )}
         <p class="quiet">Log in to {location.host}.</p>
         <Fields key={isToken.value} isToken={isToken.value} />
         <Fault

@@ -64,17 +64,6 @@ describe.skipIf(!hasChromium)("the console's tokens", () => {
     expect(await admin("GET", "/tokens?db=all")).toContain('"tenant"');
   });
 
-  test("a tenant who logs in at the address of another database is led to their own", async () => {
-    await admin("POST", "/databases/north");
-    const { secret } = JSON.parse(await admin("POST", "/tokens/north", { perms: ["ui", "query"], db: "north" }));
-    const tab = await logIn("?db=north#query", secret);
-    await tab.page.goto(`${node().url}/console/?db=south#query`);
-    await tab.shows(".login", "a database that your login doesn’t reach");
-    expect(await tab.violations()).toEqual([]);
-    await tab.link("Open north").click();
-    await tab.shows(".database", "north");
-  });
-
   test("a logout keeps the database, and a restart or a lost cookie is named as the reason", async () => {
     await admin("POST", "/databases/acme");
     const tab = await logIn("?db=acme#query");
