@@ -10,16 +10,6 @@ import { excerptsOf } from "./excerpts.ts";
 const briefly = { columnsMax: 10, lengthMax: 48 };
 const fully = { columnsMax: Number.POSITIVE_INFINITY, lengthMax: 100_000 };
 
-/** Returns the rowid of a changed row, or its primary key if it has no rowid. */
-export function rowName({ table, before, after = before, new_row_id, old_row_id }: Change): string {
-  const known = tableNamed(table);
-  const keys =
-    known?.rowid === null
-      ? known.columns.filter(({ isKey }) => isKey).map(({ name }) => after?.[name])
-      : [new_row_id ?? old_row_id];
-  return keys.flatMap((key) => (key == null ? [] : [lineOf(key, briefly.lengthMax)])).join(", ");
-}
-
 interface ValueChangeProps {
   readonly was: Value;
   readonly now: Value;

@@ -8,7 +8,8 @@ import { type Change, keyAfter } from "../sql/changes.ts";
 import { tableLink } from "../state/address.ts";
 import { type Commit, commits, follow, gapMs, isFollowing } from "../state/commits.ts";
 import { tableNamed, tables } from "../state/schema.ts";
-import { ChangeValues, rowName } from "./change-values.tsx";
+import { ChangeValues } from "./change-values.tsx";
+import { rowName } from "./row-name.ts";
 import { UndoBar } from "./undo-bar.tsx";
 
 const verbs = { INSERT: "added", UPDATE: "changed", DELETE: "deleted", SCHEMA: "schema" } as const;

@@ -17,7 +17,7 @@ import { obstacleOf, orphanQueriesOf, reverseOf } from "../sql/undo.ts";
 import type { Commit } from "../state/commits.ts";
 import { notify } from "../state/notice.ts";
 import { tableNamed, tables } from "../state/schema.ts";
-import { rowName } from "./change-values.tsx";
+import { rowName } from "./row-name.ts";
 
 interface Step {
   readonly change: Change;

@@ -1,12 +1,12 @@
 import type { VNode } from "preact";
 import { sendOnce } from "../client/connection.ts";
 import { may } from "../client/session.ts";
-import { MemberDot } from "../frame/strip.tsx";
 import { useAction } from "../parts/action.ts";
 import { Button } from "../parts/controls.tsx";
 import { durationText, grouped, sizeText } from "../parts/wording.ts";
 import { type Cluster, isUp, type Member, rootOf } from "../state/cluster.ts";
 import { complain } from "../state/notice.ts";
+import { MemberDot } from "./member-dot.tsx";
 
 const roles = {
   leader: "leader",

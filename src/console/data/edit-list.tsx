@@ -4,7 +4,8 @@ import { Button } from "../parts/controls.tsx";
 import { lineOf } from "../parts/wording.ts";
 import { isSame } from "../sql/values.ts";
 import { address, go, tableLink } from "../state/address.ts";
-import { type Conflict, type Edit, isSaving, misfitOf, newRow, rowNameOf, sqlOf, takeBack } from "./edits.ts";
+import { misfitOf, rowNameOf, sqlOf } from "./edit-sql.ts";
+import { type Conflict, type Edit, isSaving, newRow, takeBack } from "./edits.ts";
 
 /** Opens the panel of a new row, or filters the table for a stored one. */
 function show({ kind, table, key }: Edit): void {

@@ -3,12 +3,11 @@
  * with the stored row. It names tables and columns, so that it outlives a change of the schema.
  */
 import { batch, computed, signal } from "@preact/signals";
-import { quoted, type Row, type Value } from "../../core/tabular/writing/mod.ts";
+import type { Row, Value } from "../../core/tabular/writing/mod.ts";
 import { fieldBytesMax, readRows } from "../client/statements.ts";
 import { lineOf } from "../parts/wording.ts";
-import { equals, insertInto } from "../sql/quoting.ts";
 import { type Difference, isExact, mayBeSame, type StoredRow, storedRowOf, storedRowQuery } from "../sql/stored-row.ts";
-import { keyOf, mayReplaceRows, type Table } from "../sql/table.ts";
+import { keyOf, type Table } from "../sql/table.ts";
 import { expectsNumber, isSame } from "../sql/values.ts";
 import { tableNamed } from "../state/schema.ts";
 
@@ -41,6 +40,8 @@ export interface Conflict {
 
 export const edits = signal<ReadonlyMap<string, Edit>>(new Map());
 export const isSaving = signal(false);
+/** Reads rows again after a save, so that their old values don't flash up. */
+export const afterSave = new Set<(mayHaveMoved: boolean) => Promise<void>>();
 export const saveError = signal<string | null>(null);
 /** The new row whose panel is open. It becomes an edit with its first value. */
 export const newRow = signal<{ readonly table: Table; readonly key: string } | null>(null);
@@ -71,37 +72,6 @@ export const editedValues = (table: Table): readonly Row[] =>
   [...edits.peek().values()].flatMap((edit) =>
     edit.table.name === table.name ? [table.columns.map(({ name }) => edit.values.get(name) ?? null)] : [],
   );
-
-export const rowNameOf = ({ kind, table, key }: Edit): string =>
-  `${table.name} (${kind === "insert" ? key : lineOf(key, 60)})`;
-
-export function sqlOf({ kind, table, key, values }: Edit): string {
-  // The clause also overrides those in the table's triggers, so other tables go without it.
-  const onConflict = mayReplaceRows(tableNamed(table.name) ?? table) ? " OR ABORT" : "";
-  switch (kind) {
-    case "insert":
-      return `INSERT${onConflict} ${insertInto(table.name, [...values])}`;
-    case "delete":
-      return `DELETE FROM ${quoted(table.name)} WHERE ${key}`;
-    case "update": {
-      const set = [...values].map(([name, value]) => equals(name, value)).join(", ");
-      return `UPDATE${onConflict} ${quoted(table.name)} SET ${set} WHERE ${key}`;
-    }
-  }
-}
-
-const keyNamesOf = ({ columns }: Table): string => columns.flatMap(({ name, isKey }) => (isKey ? [name] : [])).join();
-
-/** Returns why an edit doesn't fit today's schema, or null. */
-export function misfitOf({ kind, table, values }: Edit): string | null {
-  const now = tableNamed(table.name);
-  if (now === undefined || now.type === "view") return `The table ${table.name} has been dropped or renamed.`;
-  if (kind !== "insert" && keyNamesOf(now) !== keyNamesOf(table))
-    return `The primary key of ${table.name} has changed.`;
-  const written = kind === "delete" ? [] : [...values.keys()];
-  const gone = written.find((name) => !now.columns.some((column) => column.name === name));
-  return gone === undefined ? null : `The column ${gone} of ${table.name} has been dropped or renamed.`;
-}
 
 /** A warning for each edit that puts text into a cell for numbers, which SQLite would store without complaint. */
 export const textWarnings = computed(() =>

@@ -13,3 +13,8 @@ export function Structure(props: ComponentProps<Parts["Structure"]>): VNode | nu
   const parts = later();
   return parts && <parts.Structure {...props} />;
 }
+
+export function ChangeValues(props: ComponentProps<Parts["ChangeValues"]>): VNode | null {
+  const parts = later();
+  return parts && <parts.ChangeValues {...props} />;
+}

@@ -13,12 +13,21 @@ import { labelColumn, selectFrom, type Table } from "../sql/table.ts";
 import { commits } from "../state/commits.ts";
 import { touched } from "../state/counts.ts";
 import { tables } from "../state/schema.ts";
-import { addDefaultRow, deleteRow, editOf, isSaving, pendingValue, setValue, shownValue, takeBack } from "./edits.ts";
+import {
+  addDefaultRow,
+  afterSave,
+  deleteRow,
+  editOf,
+  isSaving,
+  pendingValue,
+  setValue,
+  shownValue,
+  takeBack,
+} from "./edits.ts";
 import { Field } from "./field.tsx";
 import { loadLabels } from "./labels.ts";
 import { rowsLink } from "./reference-value.tsx";
 import { RowReader } from "./row-reader.ts";
-import { afterSave } from "./save.ts";
 import { isEditable } from "./table-grid.tsx";
 
 // The parts of the row panel that lead beyond the row's values.

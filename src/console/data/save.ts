@@ -14,23 +14,19 @@ import { isSame } from "../sql/values.ts";
 import { touch } from "../state/counts.ts";
 import { notify } from "../state/notice.ts";
 import { tableNamed } from "../state/schema.ts";
+import { misfitOf, rowNameOf, sqlOf } from "./edit-sql.ts";
 import {
+  afterSave,
   type Conflict,
   drop,
   type Edit,
   editOf,
   edits,
   isSaving,
-  misfitOf,
   put,
-  rowNameOf,
   saveError,
-  sqlOf,
   withSeen,
 } from "./edits.ts";
-
-/** Reads rows again after a save, so that their old values don't flash up. */
-export const afterSave = new Set<(mayHaveMoved: boolean) => Promise<void>>();
 
 const tableOf = ({ table }: Edit): Table => tableNamed(table.name) ?? table;
 

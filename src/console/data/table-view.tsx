@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { withLater } from "../frame/later.ts";
 import { Cursor } from "../grid/cursor.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Choice, Fault, LiveSwitch } from "../parts/controls.tsx";
@@ -9,12 +10,10 @@ import { counted, grouped } from "../parts/wording.ts";
 import type { Table } from "../sql/table.ts";
 import { address, go, type Parameters, queryLink, tableLink } from "../state/address.ts";
 import { counts } from "../state/counts.ts";
-import { complain } from "../state/notice.ts";
-import { deleteRow, newKey, newRow } from "./edits.ts";
+import { afterSave, deleteRow, newKey, newRow } from "./edits.ts";
 import { Structure } from "./later-panels.tsx";
 import { useWindow } from "./open-window.ts";
 import type { RowWindow } from "./row-window.ts";
-import { afterSave } from "./save.ts";
 import { isEditable } from "./table-grid.tsx";
 import { TableRows } from "./table-rows.tsx";
 
@@ -95,8 +94,8 @@ export function TableView({ table }: { readonly table: Table }): VNode {
       ? []
       : cursor.rows.flatMap((place) => (window?.keyAt(place) ? [window.rows.value.get(place) ?? []] : []));
   const sql = window?.queries.plain ?? "";
-  const exportAs = (format: "csv" | "lossless.csv"): Promise<void> =>
-    import("../frame/later-parts.ts").then(({ exportQuery }) => exportQuery(table.name, format, sql)).catch(complain);
+  const exportAs = (format: "csv" | "lossless.csv"): void =>
+    withLater(({ exportQuery }) => exportQuery(table.name, format, sql));
   return (
     <div class={isLoading ? "page waiting" : "page"}>
       <header class="bar">

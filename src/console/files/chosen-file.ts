@@ -1,17 +1,16 @@
 /** A file that somebody has dropped or chosen. */
 import { signal } from "@preact/signals";
+import { codeOf, semicolonAt } from "../../core/sql/words/mod.ts";
 import { may } from "../client/session.ts";
 import type { BackupKind } from "../cluster/backup-texts.ts";
 import { go } from "../state/address.ts";
 import { complain } from "../state/notice.ts";
+import { importedFile } from "./imported-file.ts";
 
 export interface Backup {
   readonly file: File;
   readonly kind: BackupKind;
 }
-
-/** A CSV or Excel file that waits to be imported. */
-export const importedFile = signal<File | null>(null);
 
 /** A backup that waits to be restored. */
 export const backupFile = signal<Backup | null>(null);
@@ -20,12 +19,18 @@ export const backupFile = signal<Backup | null>(null);
 const gzippedTable = /\.(?:csv|tsv|json|ndjson|jsonl|xlsx)(?: ?\(\d+\))?\.gz$/i;
 
 /** How quolite and `sqlite3` begin a dump. */
-const dumpStart = /^(?:\/\* WARNING: .*\*\/\r?\n)?PRAGMA foreign_keys=OFF;\r?\nBEGIN TRANSACTION;/;
+const dumpCode = "pragma foreign_keys = off ; begin transaction ;";
 const headBytes = 256;
 
 /** Returns the first bytes, one character for each. */
 const headOf = async (content: Blob): Promise<string> =>
   String.fromCharCode(...new Uint8Array(await content.slice(0, headBytes).arrayBuffer()));
+
+/** Returns the offset after the statement that begins a dump's transaction, or undefined if this is no dump. */
+function dumpStartOf(head: string): number | undefined {
+  const end = semicolonAt(head, semicolonAt(head, 0) + 1) + 1;
+  return codeOf(head.slice(0, end)) === dumpCode ? end : undefined;
+}
 
 export const isGzip = async (file: File): Promise<boolean> => (await headOf(file)).startsWith("\x1f\x8b");
 
@@ -49,7 +54,7 @@ async function unpacked(file: File, wantedBytes = Number.POSITIVE_INFINITY): Pro
 /** Returns a dump that begins its transaction with further statements, so that they are undone if it fails. */
 export async function dumpWith(file: File, statements: string): Promise<Blob> {
   const dump = await unpacked(file);
-  const at = dumpStart.exec(await headOf(dump))?.[0].length;
+  const at = dumpStartOf(await headOf(dump));
   if (at === undefined) throw new Error(`${file.name} has changed. Choose it again.`);
   return new Blob([dump.slice(0, at), statements, dump.slice(at)]);
 }
@@ -61,7 +66,7 @@ async function backupKind(file: File, isBackup: boolean): Promise<BackupKind | n
   const content = await unpacked(file, headBytes);
   const head = await headOf(content);
   if (head.startsWith("SQLite format 3")) return "database";
-  if (dumpStart.test(head)) return "dump";
+  if (dumpStartOf(head) !== undefined) return "dump";
   if (!isBackup && !isCompressed && !/\.sql$/i.test(file.name)) return null;
   if (content.size < headBytes && head.trim() === "") throw new Error(`${file.name} is empty, so nothing was loaded.`);
   return "script";

@@ -23,11 +23,12 @@ import { go, tableLink } from "../state/address.ts";
 import { touch } from "../state/counts.ts";
 import { complain, notify } from "../state/notice.ts";
 import { loadSchema, tableNamed, tables } from "../state/schema.ts";
-import { importedFile, isGzip } from "./chosen-file.ts";
+import { isGzip } from "./chosen-file.ts";
 import { ImportChoices } from "./import-choices.tsx";
 import { orFault, planInto, targetsOf } from "./import-plan.ts";
 import { Preview } from "./import-preview.tsx";
 import { sendImport } from "./import-request.ts";
+import { importedFile } from "./imported-file.ts";
 
 const [linesShown, bytesRead] = [50, 200_000];
 

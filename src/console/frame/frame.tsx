@@ -4,8 +4,8 @@ import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { database, isLost, lacksMajority, readOwnCopy, readsOwnCopy } from "../client/connection.ts";
 import { askForLogin, logOut, may, mayFully, session } from "../client/session.ts";
 import { ChosenTable } from "../data/chosen-table.tsx";
-import { SaveBar } from "../data/save-bar.tsx";
-import { importedFile } from "../files/chosen-file.ts";
+import { edits } from "../data/edits.ts";
+import { importedFile } from "../files/imported-file.ts";
 import { Button, Empty, Shortcut } from "../parts/controls.tsx";
 import { address, go } from "../state/address.ts";
 import { followCluster } from "../state/cluster.ts";
@@ -107,6 +107,7 @@ export function Frame(): VNode {
   const { view, table } = address.value;
   const ImportDialog = importedFile.value && later()?.ImportDialog;
   const StallBanner = may("all") && parts.value?.StallBanner;
+  const SaveBar = (edits.value.size > 0 ? later() : parts.value)?.SaveBar;
   const ExportNote = parts.value?.ExportNote;
   useLayoutEffect(start, []);
   useEffect(() => {
@@ -161,7 +162,7 @@ export function Frame(): VNode {
         {lacksMajority.value && !isLost.value && <NoMajority />}
         {StallBanner && <StallBanner />}
         <View />
-        <SaveBar />
+        {SaveBar && <SaveBar />}
         <div role="status">
           {ExportNote && <ExportNote />}
           {notice.value && <p class={notice.value.isError ? "notice error" : "notice"}>{notice.value.text}</p>}

@@ -1,10 +1,16 @@
 /** Loads the code that the first table doesn't need. */
 import { signal } from "@preact/signals";
-import { notify } from "../state/notice.ts";
+import { complain, notify } from "../state/notice.ts";
 
 /** Null until they have been loaded. Unlike `later`, reading this does not load them. */
 export const parts = signal<typeof import("./later-parts.ts") | null>(null);
 let isAsked = false;
+
+/** Calls a function of the later parts, which may have to be loaded first, and shows its error. */
+export function withLater(use: (loaded: typeof import("./later-parts.ts")) => unknown): void {
+  const loaded = parts.peek();
+  (loaded === null ? import("./later-parts.ts").then(use) : Promise.try(use, loaded)).catch(complain);
+}
 
 /** Returns the later parts, or null while they are on their way. */
 export function later(): typeof parts.value {

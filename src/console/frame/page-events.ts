@@ -1,11 +1,10 @@
 /** Keys and dropped files that work in every view. */
 import { signal } from "@preact/signals";
 import { edits, textWarnings } from "../data/edits.ts";
-import { save } from "../data/save.ts";
-import { takeFile } from "../files/chosen-file.ts";
 import { isShortcut } from "../parts/controls.tsx";
 import { dropRepeats } from "../parts/repeats.ts";
 import { notify } from "../state/notice.ts";
+import { withLater } from "./later.ts";
 
 export const isPaletteOpen = signal(false);
 /** Whether a file is being dragged over the page. */
@@ -13,7 +12,7 @@ export const isFileOver = signal(false);
 
 /** Ctrl+S also ends the edit of a cell, so it must not save before the user has seen a warning about that cell. */
 function saveByKey(): void {
-  if (textWarnings.peek().length === 0) void save();
+  if (textWarnings.peek().length === 0) withLater(({ save }) => save());
   else notify("Nothing was saved. Correct the number, or press “Save as text”.", true);
 }
 
@@ -34,7 +33,7 @@ function onDrag(event: DragEvent): void {
   event.preventDefault();
   isFileOver.value = event.type === "dragover" || (event.type === "dragleave" && event.relatedTarget !== null);
   const [file] = event.type === "drop" ? event.dataTransfer.files : [];
-  if (file !== undefined) takeFile(file);
+  if (file !== undefined) withLater(({ takeFile }) => takeFile(file));
 }
 
 /** Listens to the page. Returns the function that ends this. */

@@ -1,18 +1,13 @@
 import type { VNode } from "preact";
-import { ChangeValues, rowName } from "../changes/change-values.tsx";
+import { rowName } from "../changes/row-name.ts";
 import { isLost } from "../client/connection.ts";
 import { mayFully, session } from "../client/session.ts";
+import { MemberDot } from "../cluster/member-dot.tsx";
+import { ChangeValues } from "../data/later-panels.tsx";
 import { Button } from "../parts/controls.tsx";
 import { clockText, counted, grouped } from "../parts/wording.ts";
-import { cluster, isUp, type Member, rootOf } from "../state/cluster.ts";
+import { cluster, isUp, rootOf } from "../state/cluster.ts";
 import { commits, follow, isFollowing } from "../state/commits.ts";
-
-export const MemberDot = ({ member }: { readonly member: Member }): VNode => (
-  <i
-    class={isUp(member) ? "dot" : member.role === "unknown" ? "dot idle" : "dot dead"}
-    title={`${member.id}: ${member.role}`}
-  />
-);
 
 function Health(): VNode {
   const { nodes = [], isOutdated } = cluster.value ?? {};

@@ -1,7 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { mayFully } from "../client/session.ts";
-import { takeFile } from "../files/chosen-file.ts";
 import { FileButton } from "../parts/controls.tsx";
 import { grouped } from "../parts/wording.ts";
 import type { Table } from "../sql/table.ts";
@@ -9,7 +8,7 @@ import { address, go, tableLink } from "../state/address.ts";
 import { counts, touched } from "../state/counts.ts";
 import { tables } from "../state/schema.ts";
 import { DatabaseSwitch } from "./database-switch.tsx";
-import { later } from "./later.ts";
+import { later, withLater } from "./later.ts";
 import { shopTables } from "./shop-tables.ts";
 
 export function countText(table: string): string {
@@ -68,7 +67,7 @@ export function TableList(): VNode {
       </div>
       {ShopNote && <ShopNote />}
       {mayFully("execute") && all.length > 0 && (
-        <FileButton class="note" take={takeFile}>
+        <FileButton class="note" take={(file) => withLater(({ takeFile }) => takeFile(file))}>
           Drop a CSV or Excel file anywhere, or <u>choose one</u>.
         </FileButton>
       )}

@@ -1,4 +1,5 @@
 /** Tables as the console knows them, and the SQL that finds their rows. */
+import { codeOf } from "../../core/sql/words/mod.ts";
 import { cutBytes, quoted, type Row } from "../../core/tabular/writing/mod.ts";
 import { equals } from "./quoting.ts";
 import { mayBeGarbled } from "./values.ts";
@@ -56,7 +57,7 @@ export const hasKey = ({ columns }: Table): boolean => columns.some(({ isKey }) 
 
 /** Whether a write may silently delete another row, through a constraint with `ON CONFLICT REPLACE`. */
 export const mayReplaceRows = ({ definitions }: Table): boolean =>
-  definitions.some((sql) => /^CREATE TABLE\b.*\bCONFLICT\b.*\bREPLACE\b/is.test(sql));
+  definitions.some((sql) => /^create table .* on conflict replace\b/s.test(codeOf(sql)));
 
 /** Returns the column that names a row for people. */
 export const labelColumn = ({ columns }: Table): Column | undefined =>

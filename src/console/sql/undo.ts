@@ -9,7 +9,8 @@ import { isSame, mayBeGarbled } from "./values.ts";
 /** Returns the kinds of statement for which a table has triggers, in lower case. */
 const triggerEventsOf = ({ definitions }: Table): readonly string[] =>
   definitions.flatMap((sql) => {
-    const words = /^CREATE TRIGGER\b/i.test(sql) ? tokensOf(sql).map(wordOf) : [];
+    const words = tokensOf(sql).map(wordOf);
+    if (words[1] !== "trigger") return [];
     return words.find((word) => ["insert", "update", "delete"].includes(word)) ?? [];
   });
 

@@ -46,6 +46,7 @@ export {
   firstWord,
   nameOf,
   replaceTokens,
+  semicolonAt,
   type Token,
   tokenAt,
   tokensOf,
