@@ -48,6 +48,8 @@ const identityOf = ({ login, user, database, tables }: Session): string =>
 export async function loadSession(): Promise<void> {
   const loaded = await sendWithRetries<Session>(path);
   const old = session.peek();
+  // Only `logIn` may leave the login page, because it knows whose data the page still holds.
+  if (old?.login === "needed") return;
   if (old?.login === "done" && identityOf(loaded) !== identityOf(old)) {
     const ended = loaded.login === "done" ? "replaced" : (loaded.ended ?? "cookie");
     session.value = { login: "needed", methods: loaded.methods, ended };

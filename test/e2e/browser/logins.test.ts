@@ -116,7 +116,8 @@ describe.skipIf(!hasChromium)("the console over HTTPS", () => {
 
     const data = { token: tokenOf({ db: "south" }) };
     await tab.page.request.post(`${url}/console/session`, { data, headers: { "X-Quolite-Console": "1" } });
-    await tab.page.evaluate("dispatchEvent(new Event('focus'))");
+    // The second check is answered when the first has already led to the login page.
+    await tab.page.evaluate("dispatchEvent(new Event('focus')), dispatchEvent(new Event('focus'))");
     await tab.shows(".login", "another tab has logged in as somebody else");
     await tab.button("Use a token").click();
     await Promise.all([tab.page.waitForEvent("load"), enterToken(tab, data.token)]);
