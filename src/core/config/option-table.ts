@@ -172,8 +172,8 @@ const cluster = {
   "raft-non-voter": bool(false, "Run as a non-voting read replica."),
   hub: string(
     "",
-    "URLS",
-    "Run as a guest: keep a copy of the cluster at these comma-separated URLs, without being a member.",
+    "URL",
+    "Run as a guest: keep a copy of the cluster at this URL, without being a member. Separate several URLs with commas.",
     {
       ours: true,
     },

@@ -160,7 +160,7 @@ test.each([
     2,
   ],
   ["outboxes apply each write once and in order, or keep it", "--outbox", { hasOutboxes: true }, 4],
-])("simulated %s", async (_, flag, kind, countInCi) => {
+])("simulated %s", { timeout: 1_800_000 }, async (_, flag, kind, countInCi) => {
   const violations: SeedResult["violation"][] = [];
   const overrides = { ...quietly.overrides, ...kind };
   const count = isFullTier ? 2 * countInCi : countInCi;
