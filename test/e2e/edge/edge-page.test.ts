@@ -49,7 +49,10 @@ test.each(["HAProxy", "nginx"])(
     const [startBox = "", useBox = "", listGuests = ""] = under("Use another language");
     await run(startBox);
     await expect.poll(() => shell.output).toMatch(/node HTTP API available.*node HTTP API available/s);
-    await expect.poll(() => run(useBox)).toMatch(/\["tea","Green tea",250.*"id":.*"pending":0.*"rejected_count":0/s);
+    // Only the query may be repeated, because a second refund would be rejected.
+    const [query = ""] = useBox.split("\n");
+    await expect.poll(() => run(query)).toContain("Green tea");
+    expect(await run(useBox)).toMatch(/\["tea","Green tea",250.*"id":.*"pending":0.*"rejected_count":0/s);
     expect(await run(listGuests)).toMatch(/"till-7".*"shop-7".*127\.0\.0\.1 via 127/s);
     await run(under("Retire a device").join(""));
     await expect.poll(() => shell.output).toContain("no connection to the hub: the hub doesn't know the token");
