@@ -173,7 +173,7 @@ const cluster = {
   hub: string(
     "",
     "URL",
-    "Run as a guest: keep a copy of the cluster at this URL, without being a member. Separate several URLs with commas.",
+    "Run as a guest: keep a copy of the cluster at this URL (or several, with commas), without being a member.",
     {
       ours: true,
     },

@@ -102,7 +102,7 @@ export interface NodeOptions {
   readonly compressSnapTransport?: boolean | undefined;
   /** `-raft-non-voter`: Run as a non-voting read replica. */
   readonly raftNonVoter?: boolean | undefined;
-  /** `-hub`: Run as a guest: keep a copy of the cluster at this URL, without being a member. Separate several URLs with commas. */
+  /** `-hub`: Run as a guest: keep a copy of the cluster at this URL (or several, with commas), without being a member. */
   readonly hub?: string | readonly string[] | undefined;
   /** `-hub-token`: File with this guest's token, which needs the permission replicate; reloaded when it changes. */
   readonly hubToken?: string | (() => string | PromiseLike<string>) | undefined;
