@@ -60,6 +60,40 @@ function BlobField({ column: { name }, value = null, set }: Props): VNode {
   );
 }
 
+/** Says what a new row gets in a column that is left empty. */
+function fallbackOf({ defaultSql, isGenerated, isKey, isRequired, type }: Column): string {
+  if (defaultSql != null) return defaultSql;
+  if (isGenerated || (isKey && /^integer$/i.test(type))) return "automatic";
+  return isRequired ? "required" : "NULL";
+}
+
+function FieldHeader({ column, value, isPending, set, id }: Props & { readonly id: string }): VNode {
+  const stored = value ?? null;
+  const isCut = cutBytes(stored) !== null;
+  return (
+    <header>
+      <label for={id}>{column.name}</label>
+      {set !== null && isPending && (
+        <Button kind="link" class="on-hover" label={`Take back: ${column.name}`} onClick={() => set(undefined)}>
+          Take back
+        </Button>
+      )}
+      {set !== null && stored !== null && !column.isRequired && !column.isKey && (
+        <Button kind="link" class="on-hover" label={`Set NULL: ${column.name}`} onClick={() => set(null)}>
+          Set NULL
+        </Button>
+      )}
+      {column.reference !== null && stored !== null ? (
+        <a href={rowsLink(column.reference, stored)}>{labelText(column.reference, stored) || column.reference.table}</a>
+      ) : (
+        <small>
+          {isCut && !isBlob(stored) ? `start of ${sizeText(cutBytes(stored) ?? 0)}` : column.type.toLowerCase()}
+        </small>
+      )}
+    </header>
+  );
+}
+
 /** One column of a row in the panel. */
 export function Field(props: Props): VNode {
   const { column, value, isPending, set, isNew } = props;
@@ -83,43 +117,15 @@ export function Field(props: Props): VNode {
     set?.(typed.value.value);
   }
 
-  const fallback =
-    column.defaultSql ??
-    (column.isGenerated || (column.isKey && /^integer$/i.test(column.type))
-      ? "automatic"
-      : column.isRequired
-        ? "required"
-        : "NULL");
   const attributes = {
     id,
     class: isPending ? "pending" : "",
-    placeholder: value === undefined ? fallback : lineOf(stored, 0),
+    placeholder: value === undefined ? fallbackOf(column) : lineOf(stored, 0),
     readOnly: set === null || isCut,
   };
   return (
     <div class="field">
-      <header>
-        <label for={id}>{column.name}</label>
-        {set !== null && isPending && (
-          <Button kind="link" class="on-hover" label={`Take back: ${column.name}`} onClick={() => set(undefined)}>
-            Take back
-          </Button>
-        )}
-        {set !== null && stored !== null && !column.isRequired && !column.isKey && (
-          <Button kind="link" class="on-hover" label={`Set NULL: ${column.name}`} onClick={() => set(null)}>
-            Set NULL
-          </Button>
-        )}
-        {column.reference !== null && stored !== null ? (
-          <a href={rowsLink(column.reference, stored)}>
-            {labelText(column.reference, stored) || column.reference.table}
-          </a>
-        ) : (
-          <small>
-            {isCut && !isBlob(stored) ? `start of ${sizeText(cutBytes(stored) ?? 0)}` : column.type.toLowerCase()}
-          </small>
-        )}
-      </header>
+      <FieldHeader {...props} id={id} />
       {isBlob(stored) || (stored === null && /BLOB/i.test(column.type)) ? (
         <BlobField {...props} />
       ) : takesLines.current ? (

@@ -92,13 +92,38 @@ interface ResultsProps {
   readonly catchUp: (shown: Statement) => void;
 }
 
+/** Opens the result of the statement that has failed, or else the last one. */
+function firstTabOf(results: Outcome["results"]): number {
+  const failed = results.findIndex(({ error }) => error !== undefined);
+  return failed >= 0 ? failed : results.length - 1;
+}
+
+type Summarized = Parameters<typeof summaryOf>;
+
+const tabTextOf = (statement: Statement | undefined, result: Summarized[1], effect: Summarized[2]): string =>
+  `${statement?.verb}: ${statement ? summaryOf(statement, result, effect).toLowerCase() : ""}`;
+
+interface StatusProps {
+  readonly shown: Outcome | null;
+  readonly summary: string | undefined;
+  readonly isLive: boolean;
+}
+
+function Status({ shown, summary = "", isLive }: StatusProps): VNode {
+  const text = shown && (isLive ? summary : `${summary} in ${durationText(shown.tookMs)}`);
+  return (
+    <span class="count grow" role={isLive ? undefined : "status"}>
+      {running.value ? <Running key={running.value} {...running.value} /> : text}
+    </span>
+  );
+}
+
 /** The bar below the editor, and the results. */
 export function Results({ children, catchUp }: ResultsProps): VNode {
   const shown = outcome.value;
   const { statements = [], results = [], effects = [] } = shown ?? {};
   const picked = useSignal<{ readonly of: Outcome | null; readonly tab: number } | null>(null);
-  const failed = results.findIndex(({ error }) => error !== undefined);
-  const tab = picked.value?.of === shown ? picked.value.tab : failed >= 0 ? failed : results.length - 1;
+  const tab = picked.value?.of === shown ? picked.value.tab : firstTabOf(results);
   const [statement, first] = [statements[tab], results[tab]];
   const mayBeLive = statement !== undefined && isRead(statement) && first?.error === undefined;
   const live = useLiveResult(mayBeLive && isLive.value ? statement.sql : null, shown);
@@ -118,13 +143,7 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
             }}
           />
         )}
-        <span class="count grow" role={live === null ? "status" : undefined}>
-          {running.value ? (
-            <Running key={running.value} {...running.value} />
-          ) : (
-            shown && `${summary ?? ""}${live === null ? ` in ${durationText(shown.tookMs)}` : ""}`
-          )}
-        </span>
+        <Status shown={shown} summary={summary} isLive={live !== null} />
         {statement && result && hasRows && (
           <>
             <Choice
@@ -145,10 +164,7 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
       {results.length > 1 && (
         <div class="result-tabs">
           <Choice
-            options={results.map(
-              (one, at) =>
-                `${at + 1}. ${statements[at]?.verb}: ${statements[at] ? summaryOf(statements[at], one, effects[at]).toLowerCase() : ""}`,
-            )}
+            options={results.map((one, at) => `${at + 1}. ${tabTextOf(statements[at], one, effects[at])}`)}
             chosen={tab}
             choose={(at) => {
               picked.value = { of: shown, tab: at };
